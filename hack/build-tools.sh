@@ -6,6 +6,8 @@
 # Each module's binaries go to target/testbed/store/<module>-<hash of go.mod and go.sum>/ and are built once;
 # links in target/testbed/bin point at the current ones. The binaries of an etcd line are also found as
 # target/testbed/bin/<line>/etcd, so that several lines stand side by side. Runs may overlap: a lock per module.
+#
+# LIFEBOAT_GCFLAGS    flags of Go's compiler; only with a LIFEBOAT_TESTBED of their own
 set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd)
 tools=$root/e2e/testbed/tools
@@ -31,7 +33,8 @@ build_one() {
     tmp=$(mktemp -d "$out/store/.$module.XXXXXX")
     [ "$module" = kubernetes ] && ldflags="$ldflags $(kube_stamp)"
     # All at once: a linker keeps one processor busy, and the others go on with what is left to compile.
-    (cd "$dir" && CGO_ENABLED=0 GOFLAGS=-mod=readonly go build -trimpath -buildvcs=false -ldflags "$ldflags" -o "$tmp/" tool)
+    (cd "$dir" && CGO_ENABLED=0 GOFLAGS=-mod=readonly go build -trimpath -buildvcs=false ${LIFEBOAT_GCFLAGS:+"-gcflags=all=$LIFEBOAT_GCFLAGS"} \
+      -ldflags "$ldflags" -o "$tmp/" tool)
     # Go names etcd after its package, server/v3.
     [ ! -e "$tmp/server" ] || mv "$tmp/server" "$tmp/etcd"
     touch "$tmp/.complete"

@@ -38,13 +38,15 @@ has_components() {
   for program in kube-apiserver kube-controller-manager kubeadm kubectl helm versitygw 3.6/etcd; do [ -x "$1/bin/$program" ] || return 1; done
 }
 
-# Kubernetes, etcd, Helm and an S3 server: those that tests have built, else ready-made as far as they are to be had.
+# Kubernetes, etcd, Helm and an S3 server: those that tests have built, else ready-made as far as they are to be had. What is left to
+# compile is in `missing`.
 prepare_components() {
+  missing=()
   export LIFEBOAT_TESTBED=$PWD/target/testbed
   ! has_components "$LIFEBOAT_TESTBED" || return 0
   if ! command -v micromamba > /dev/null; then
-    say "Compiling Kubernetes, etcd, Helm and an S3 server: $(minutes 14). With micromamba installed Kubernetes and Helm come ready-made."
-    hack/build-tools.sh versitygw etcd-3.6 kubernetes helm
+    say "Kubernetes, etcd, Helm and an S3 server have to be compiled: $(minutes 14). With micromamba installed Kubernetes and Helm come ready-made."
+    missing=(versitygw etcd-3.6 kubernetes helm)
     return
   fi
   LIFEBOAT_TESTBED=$PWD/target/demo-components
@@ -60,8 +62,9 @@ prepare_components() {
   for program in kube-apiserver kube-controller-manager kubeadm kubectl helm; do
     ln -sfn "$LIFEBOAT_TESTBED/conda/bin/$program" "$LIFEBOAT_TESTBED/bin/$program"
   done
-  say "Compiling etcd and an S3 server: $(minutes 4)"
-  hack/build-tools.sh etcd-3.6 versitygw
+  missing=(etcd-3.6 versitygw)
+  # Not optimised, which compiles sooner: no test and no benchmark uses these.
+  export LIFEBOAT_GCFLAGS="-N -l -dwarf=false"
 }
 
 up() {
@@ -73,10 +76,22 @@ up() {
   [ -x "$bin_dir/lifeboat-demo" ] || echo "The first time this takes $(minutes 16), afterwards seconds."
   hack/install-deps.sh
   prepare_components
+  # At once: while one compiler downloads or links, the other has the processors.
+  mkdir -p target
+  local log=$PWD/target/demo-components.log compiler=
+  if [ ${#missing[@]} -gt 0 ]; then
+    say "Compiling ${missing[*]} in the background; see $log"
+    hack/build-tools.sh "${missing[@]}" > "$log" 2>&1 &
+    compiler=$!
+  fi
   if [ -z "${BIN_DIR:-}" ]; then
-    [ -x "$bin_dir/lifeboat-demo" ] || say "Compiling Lifeboat: $(minutes 12)"
+    [ -x "$bin_dir/lifeboat-demo" ] || say "Compiling Lifeboat"
     cargo build --locked --profile demo-programs --package lifeboat-agent --package lifeboat-operator --package lifeboat-plugin \
       --package lifeboat-e2e --bins
+  fi
+  if [ -n "$compiler" ] && ! wait "$compiler"; then
+    tail -40 "$log" >&2
+    exit 1
   fi
   say "Starting"
   mkdir -p "$demo"
