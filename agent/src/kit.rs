@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use jiff::Timestamp;
 use lifeboat_archives::archives::ArchiveError;
 use lifeboat_archives::archives::file::{LocationFile, portable_files};
-use lifeboat_archives::location::StoreReach;
+use lifeboat_archives::location::StoreAccess;
 use lifeboat_archives::location::bucket::LocationBucket;
 use lifeboat_archives::partial_file::{PartialFile, PartialFileError};
 use lifeboat_crds::whole_seconds;
@@ -188,7 +188,7 @@ async fn gather(named: &[PathBuf], node: NodeArguments) -> Result<DisasterKit, K
     };
     let (cluster, etcd_version, members) = match live {
         Ok((client, status)) => {
-            let member = |member: &lifeboat_etcd::status::ClusterMember| KitMember {
+            let member = |member: &lifeboat_etcd::status::Member| KitMember {
                 name: member.name.clone(),
                 peer_urls: member.peer_urls.clone(),
             };
@@ -213,7 +213,7 @@ fn location_of(file: &LocationFile) -> Result<KitLocation, ArchiveError> {
     let (location, ca) = (file.location(), file.ca()?);
     let needs_keys = LocationBucket::of(&location.spec).is_some();
     let encryption = location.spec.encryption.clone();
-    let reach = StoreReach { keys: None, ca: ca.clone(), directory: file.directory().cloned() };
+    let reach = StoreAccess { keys: None, ca: ca.clone(), directory: file.directory().cloned() };
     let files = portable_files(&location, &reach).map_err(|error| ArchiveError::Refused(error.to_string()))?;
     let text = files.first().map(|(_, text)| text.to_string()).unwrap_or_default();
     Ok(KitLocation {

@@ -18,8 +18,8 @@ use std::process::ExitCode;
 use anyhow::Context;
 use clap::{CommandFactory, Parser};
 use lifeboat_archives::archives::{ArchiveCommand, run_archive_command};
-use lifeboat_master::host::child::{announce_program, become_program};
-use lifeboat_master::host::enter::become_host_program;
+use lifeboat_master::host::child::{announce_program, exec_program};
+use lifeboat_master::host::enter::exec_host_program;
 use lifeboat_master::host::keys::{HostKeysError, KeyDirectory};
 use lifeboat_open::directory::remove_afterwards;
 use lifeboat_process::logging::{LogArguments, start_logging};
@@ -78,7 +78,7 @@ fn main() -> ExitCode {
             ran.map_err(|error| (1, error.to_string()))
         }),
         LifeboatCommand::WithParent { parent, line } => {
-            let error = become_program(parent, &line);
+            let error = exec_program(parent, &line);
             let _ = writeln!(std::io::stderr(), "lifeboat: {line:?}: {error}");
             ExitCode::FAILURE
         }
@@ -90,7 +90,7 @@ fn main() -> ExitCode {
             }
         },
         LifeboatCommand::EnterHost { line } => {
-            let error = become_host_program(&line);
+            let error = exec_host_program(&line);
             let _ = writeln!(std::io::stderr(), "lifeboat: {line:?} on the host: {error}");
             ExitCode::FAILURE
         }

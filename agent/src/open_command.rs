@@ -22,7 +22,7 @@ use lifeboat_open::directory::OpenedDirectory;
 use lifeboat_open::encryption::{find_socket, reach_plugins};
 use lifeboat_open::master::RunningApiServer;
 use lifeboat_open::memory::{available_memory, needed_memory};
-use lifeboat_open::opened::{Closed, OpenError, OpenPrograms, OpenRequest, OpenedBackup, SNAPSHOT, check_network};
+use lifeboat_open::opened::{CloseReason, OpenError, OpenPrograms, OpenRequest, OpenedBackup, SNAPSHOT, check_network};
 use lifeboat_restore::file::error::FileRestoreError;
 use lifeboat_restore::file::order::minor_of;
 use lifeboat_restore::file::proof::{ProvenSnapshot, prove_kept_file, proven_snapshot};
@@ -138,8 +138,8 @@ pub async fn run_open(
     out.write_all(printable(&opened_words(&name, &opened.kubeconfig, arguments.close_after)).as_bytes())?;
     out.flush()?;
     let words = match opened.serve(cancel).await.map_err(failed)? {
-        Closed::Asked => "The backup is closed, and nothing is left of the copy.\n",
-        Closed::Expired => "Its time is over: the backup is closed, and nothing is left of the copy.\n",
+        CloseReason::Asked => "The backup is closed, and nothing is left of the copy.\n",
+        CloseReason::Expired => "Its time is over: the backup is closed, and nothing is left of the copy.\n",
     };
     Ok(out.write_all(words.as_bytes())?)
 }
@@ -299,7 +299,7 @@ async fn place_snapshot(
     let target = |manifest: &Manifest| {
         check_host(directory, u64::try_from(manifest.snapshot.size_bytes).unwrap_or(0))
             .map_err(ArchiveError::Refused)?;
-        Ok(FetchTarget::new(&snapshot, manifest)?.for_now())
+        Ok(FetchTarget::new(&snapshot, manifest)?.temporary())
     };
     let FetchedArchive { found, facts, file } = fetch_archive(which, &arguments.unlock, target, cancel).await?;
     Ok(PlacedSnapshot { name: found.manifest.backup_id.to_string(), proven: proven_snapshot(&file, facts)? })
@@ -315,7 +315,7 @@ async fn copy_file(file: &Path, snapshot: PathBuf, cancel: &CancellationToken) -
     let copying = tokio::task::spawn_blocking(move || -> Result<ProvenSnapshot, CommandError> {
         let partial = PartialFile::make(&place).map_err(unwritten)?;
         let proven = prove_kept_file(&file, false, stop.as_ref(), |bytes| Ok(partial.write(bytes)?))?.proven;
-        partial.place_for_now().map_err(unwritten)?;
+        partial.place_unsynced().map_err(unwritten)?;
         Ok(proven)
     });
     let proven = copying.await.map_err(|error| CommandError::Failed(error.to_string()))??;

@@ -6,17 +6,17 @@
 //! executor does. Exit codes: 0 done or shown, 1 failed or rolled back, 2 usage, 3 it goes on and is not waited for, 4
 //! refused and nothing changed.
 
+mod cancel_or_release;
 mod cleanup;
-mod cluster_here;
 mod decide;
 mod follow;
 mod guard;
 mod join;
+mod local_cluster;
 mod preflight;
 mod run;
 mod start;
 mod status;
-mod wish;
 
 use std::io::Write;
 
@@ -38,9 +38,9 @@ pub enum RestoreCommand {
     Status(status::RestoreStatusArguments),
     /// Cancel the running restore: all masters put the old data back. Works until they have decided to keep the
     /// restored data.
-    Cancel(wish::RestoreRequestArguments),
+    Cancel(cancel_or_release::RestoreRequestArguments),
     /// Go on with a restore that holds before its release; say it on every master.
-    Release(wish::RestoreRequestArguments),
+    Release(cancel_or_release::RestoreRequestArguments),
     /// End a restore whose location is gone for good, by the journals of all masters.
     Decide(decide::DecideArguments),
     /// Show or remove the old data that restores left on this master.
@@ -74,8 +74,8 @@ pub async fn run_restore_command(
         RestoreCommand::Start(arguments) => start::run(*arguments, out, cancel).await,
         RestoreCommand::Join(arguments) => join::run(*arguments, out, cancel).await,
         RestoreCommand::Status(arguments) => status::run(arguments, out).await,
-        RestoreCommand::Cancel(arguments) => wish::run(arguments, administrator::CANCEL, out).await,
-        RestoreCommand::Release(arguments) => wish::run(arguments, administrator::RELEASE, out).await,
+        RestoreCommand::Cancel(arguments) => cancel_or_release::run(arguments, administrator::CANCEL, out).await,
+        RestoreCommand::Release(arguments) => cancel_or_release::run(arguments, administrator::RELEASE, out).await,
         RestoreCommand::Decide(arguments) => decide::run(arguments, out).await,
         RestoreCommand::Cleanup(arguments) => cleanup::run(arguments, out).await,
         RestoreCommand::Guard(command) => guard::run(command, out, cancel).await,

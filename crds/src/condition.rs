@@ -5,6 +5,10 @@ use std::fmt;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
+// The names of release 0.1.0.
+#[doc(hidden)]
+pub use self::ConditionDraft as Shown;
+
 /// `metav1.Condition`, as every Kubernetes tool reads it.
 pub use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
@@ -208,7 +212,7 @@ impl From<bool> for ConditionStatus {
 
 /// A condition to be shown, before times are filled in.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Shown {
+pub struct ConditionDraft {
     /// Which one.
     pub type_: ConditionType,
     /// Whether it holds.
@@ -219,7 +223,7 @@ pub struct Shown {
     pub message: String,
 }
 
-impl Shown {
+impl ConditionDraft {
     /// A condition with its words.
     pub fn new(
         type_: ConditionType,
@@ -251,12 +255,17 @@ impl Shown {
 ///
 /// `lastTransitionTime` moves only where the status changed; a condition not shown is gone. The order is that of
 /// [`ConditionType::ALL`], so that an unchanged status stays equal. Messages are cut at the schema's 4,096 characters.
-pub fn merge_conditions(previous: &[Condition], shown: &[Shown], generation: i64, now: Timestamp) -> Vec<Condition> {
-    let mut ordered: Vec<&Shown> = shown.iter().collect();
+pub fn merge_conditions(
+    previous: &[Condition],
+    shown: &[ConditionDraft],
+    generation: i64,
+    now: Timestamp,
+) -> Vec<Condition> {
+    let mut ordered: Vec<&ConditionDraft> = shown.iter().collect();
     ordered.sort_by_key(|condition| condition.type_);
     ordered
         .into_iter()
-        .map(|Shown { type_, status, reason, message }| {
+        .map(|ConditionDraft { type_, status, reason, message }| {
             let before = find(previous, *type_).filter(|old| old.status == status.as_str());
             Condition {
                 last_transition_time: before.map_or(Time(now), |old| old.last_transition_time.clone()),
@@ -290,19 +299,20 @@ mod tests {
 
     #[test]
     fn transition_time_moves_only_with_the_status() {
-        let running = Shown::new(ConditionType::Ready, ConditionStatus::Unknown, Reason::Running, "1 of 2");
+        let running = ConditionDraft::new(ConditionType::Ready, ConditionStatus::Unknown, Reason::Running, "1 of 2");
         let first = merge_conditions(&[], std::slice::from_ref(&running), 1, at(10));
-        let second = merge_conditions(&first, &[Shown { message: "2 of 2".into(), ..running.clone() }], 1, at(20));
+        let second =
+            merge_conditions(&first, &[ConditionDraft { message: "2 of 2".into(), ..running.clone() }], 1, at(20));
         assert_eq!(second[0].last_transition_time, Time(at(10)));
         assert_eq!(second[0].message, "2 of 2");
-        let done = Shown::new(ConditionType::Ready, true, Reason::Succeeded, "");
+        let done = ConditionDraft::new(ConditionType::Ready, true, Reason::Succeeded, "");
         let third = merge_conditions(&second, &[done], 1, at(30));
         assert_eq!(third[0].last_transition_time, Time(at(30)));
     }
 
     #[test]
     fn a_condition_not_shown_is_gone() {
-        let shown = [Shown::new(ConditionType::Reconciling, true, Reason::Running, "")];
+        let shown = [ConditionDraft::new(ConditionType::Reconciling, true, Reason::Running, "")];
         let before = merge_conditions(&[], &shown, 1, at(1));
         assert!(merge_conditions(&before, &[], 1, at(2)).is_empty());
     }

@@ -46,7 +46,7 @@ fn mend(mut crd: CustomResourceDefinition) -> Result<CustomResourceDefinition, G
         mend_schema(&mut value);
         *schema = serde_json::from_value::<JSONSchemaProps>(value).map_err(failed)?;
     }
-    // Deleting the release must not delete the records of backups (api.md: kept on uninstall).
+    // Deleting the release must not delete the records of backups.
     crd.metadata.annotations.get_or_insert_default().insert("helm.sh/resource-policy".into(), "keep".into());
     Ok(crd)
 }

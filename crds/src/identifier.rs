@@ -34,7 +34,7 @@ impl From<&str> for NodeName {
 
 /// Server-side apply field manager of the agent on `node`.
 ///
-/// The API server accepts 128 bytes at most; longer node names are hashed (api.md, Conventions).
+/// The API server accepts 128 bytes at most; longer node names are hashed.
 pub fn agent_field_manager(node: &NodeName) -> String {
     let plain = format!("lifeboat-agent/{node}");
     if plain.len() <= 128 {

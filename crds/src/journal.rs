@@ -12,6 +12,10 @@ use serde::{Deserialize, Serialize};
 use crate::mark::{Outcome, Reason, ServedFacts, Verdict};
 use crate::order::{EtcdMemberId, OrderDigest, RestoreId};
 
+// The names of release 0.1.0.
+#[doc(hidden)]
+pub use self::{DecisionSource as Source, StoppedProgram as Down};
+
 /// Format of entries that this build writes and understands.
 pub const JOURNAL_FORMAT: u32 = 1;
 
@@ -83,7 +87,7 @@ pub enum Record {
         /// Which.
         verdict: Verdict,
         /// From where.
-        from: Source,
+        from: DecisionSource,
     },
     /// The decision learnt is about to be carried out: from here on nothing replaces it.
     IntendObeyed,
@@ -97,7 +101,7 @@ pub enum Record {
     /// It did not run in time. The old data may be why somebody restored; on the new, a program may lack its image.
     LeftDown {
         /// What.
-        program: Down,
+        program: StoppedProgram,
     },
     /// `lifeboat restore release` was said.
     ReleaseGranted,
@@ -147,14 +151,14 @@ pub enum MemberRecord {
 
 /// What does not run once a restore is over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Down {
+pub enum StoppedProgram {
     /// etcd, and so nothing that needs it.
     Etcd,
     /// etcd runs; of API server, controller-manager and scheduler not all do.
     ControlPlane,
 }
 
-impl fmt::Display for Down {
+impl fmt::Display for StoppedProgram {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Etcd => "etcd does not run on it",
@@ -165,7 +169,7 @@ impl fmt::Display for Down {
 
 /// Where a decision was learnt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Source {
+pub enum DecisionSource {
     /// Read back from the store.
     Store,
     /// Given by a human.

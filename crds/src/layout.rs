@@ -1,4 +1,4 @@
-//! Where things lie in a location: keys relative to its prefix (backup.md, Object layout).
+//! Where things lie in a location: keys relative to its prefix.
 
 use crate::identifier::BackupId;
 

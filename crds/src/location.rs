@@ -9,6 +9,10 @@ use crate::reference::{KeySelector, ObjectName};
 use crate::work::{Assignment, Execution, TaskError};
 use crate::{Condition, Time};
 
+// The names of release 0.1.0.
+#[doc(hidden)]
+pub use self::DirectoryView as Sight;
+
 /// What the API server asks of a prefix.
 const IS_PLAIN_PREFIX: &str = "!self.startsWith('/') && !self.endsWith('/') && !self.contains('//') && \
                                !self.split('/').exists(s, s == '..' || s == '.')";
@@ -371,13 +375,13 @@ pub struct EtcdBackupLocationStatus {
     /// Which directory each master sees, as far as its agent has told; all must see the same. Of directories alone.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
-    pub sights: Vec<Sight>,
+    pub sights: Vec<DirectoryView>,
 }
 
 /// Which directory a master sees under the location's mount.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Sight {
+pub struct DirectoryView {
     /// The master.
     pub node_name: NodeName,
     /// What it read in the mark that the first probe leaves there.

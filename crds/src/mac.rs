@@ -21,6 +21,10 @@ use crate::mark::{Decision, Mark, MarkStep, NodeOutcome};
 use crate::order::{Order, OrderDigest, RestoreId};
 use crate::signing::SigningKey;
 
+// The names of release 0.1.0.
+#[doc(hidden)]
+pub use self::{MacDocument as Placed, MacSubject as Subject};
+
 /// The per-restore key, 32 random bytes drawn by the order's author. Wiped when it is dropped.
 #[derive(Clone, PartialEq, Eq)]
 pub struct RestoreKey([u8; 32]);
@@ -59,7 +63,7 @@ impl fmt::Debug for RestoreKey {
 /// What a document is, beside its content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Subject<'a> {
+pub struct MacSubject<'a> {
     /// What kind of document.
     #[serde(rename = "type")]
     pub kind: DocumentKind,
@@ -88,7 +92,7 @@ pub enum DocumentKind {
     Outcome,
 }
 
-impl<'a> Subject<'a> {
+impl<'a> MacSubject<'a> {
     const fn of(
         kind: DocumentKind,
         (cluster, restore_id, order_digest): (&'a str, &'a RestoreId, &'a OrderDigest),
@@ -126,37 +130,37 @@ impl<'a> Subject<'a> {
 }
 
 /// A document with a MAC, which says itself what it is.
-pub trait Placed {
+pub trait MacDocument {
     /// Whether the content is what the place says.
-    fn fits(&self, subject: &Subject<'_>) -> bool;
+    fn fits(&self, subject: &MacSubject<'_>) -> bool;
 }
 
-impl Placed for Order {
-    fn fits(&self, subject: &Subject<'_>) -> bool {
-        let Subject { kind: _, cluster, restore_id, node, step, order_digest: _ } = *subject;
+impl MacDocument for Order {
+    fn fits(&self, subject: &MacSubject<'_>) -> bool {
+        let MacSubject { kind: _, cluster, restore_id, node, step, order_digest: _ } = *subject;
         self.cluster == cluster && self.restore_id == *restore_id && self.author == *node && step.is_none()
     }
 }
 
-impl Placed for Mark {
-    fn fits(&self, subject: &Subject<'_>) -> bool {
-        let Subject { kind: _, cluster: _, restore_id, node, step, order_digest } = *subject;
+impl MacDocument for Mark {
+    fn fits(&self, subject: &MacSubject<'_>) -> bool {
+        let MacSubject { kind: _, cluster: _, restore_id, node, step, order_digest } = *subject;
         let is_own = self.restore_id == *restore_id && self.node_name == *node && self.order_digest == *order_digest;
         is_own && step == Some(self.claim.step().as_str())
     }
 }
 
-impl Placed for Decision {
-    fn fits(&self, subject: &Subject<'_>) -> bool {
-        let Subject { kind: _, cluster: _, restore_id, node, step, order_digest } = *subject;
+impl MacDocument for Decision {
+    fn fits(&self, subject: &MacSubject<'_>) -> bool {
+        let MacSubject { kind: _, cluster: _, restore_id, node, step, order_digest } = *subject;
         let is_own = self.restore_id == *restore_id && self.node_name == *node && self.order_digest == *order_digest;
         is_own && step.is_none()
     }
 }
 
-impl Placed for NodeOutcome {
-    fn fits(&self, subject: &Subject<'_>) -> bool {
-        let Subject { kind: _, cluster: _, restore_id, node, step, order_digest } = *subject;
+impl MacDocument for NodeOutcome {
+    fn fits(&self, subject: &MacSubject<'_>) -> bool {
+        let MacSubject { kind: _, cluster: _, restore_id, node, step, order_digest } = *subject;
         let is_own = self.restore_id == *restore_id && self.node_name == *node && self.order_digest == *order_digest;
         is_own && step.is_none()
     }
@@ -187,11 +191,11 @@ const DOMAIN: &str = "etcd.lifeboat.dev/restore";
 struct MacInput<'a> {
     domain: &'a str,
     format: u32,
-    subject: &'a Subject<'a>,
+    subject: &'a MacSubject<'a>,
     payload_digest: String,
 }
 
-fn mac(key: &RestoreKey, subject: &Subject<'_>, payload: &Value) -> Result<Hmac<Sha256>, MacError> {
+fn mac(key: &RestoreKey, subject: &MacSubject<'_>, payload: &Value) -> Result<Hmac<Sha256>, MacError> {
     let payload_digest = exact_digest(payload)?;
     let covered = canonical_json(&MacInput { domain: DOMAIN, format: FORMAT_MAJOR, subject, payload_digest })?;
     // HMAC takes keys of any length; the error of this constructor cannot happen, and nothing is trusted if it did.
@@ -204,7 +208,11 @@ fn mac(key: &RestoreKey, subject: &Subject<'_>, payload: &Value) -> Result<Hmac<
 ///
 /// # Errors
 /// Its content cannot be written as canonical JSON, exactly.
-pub fn stamp(key: &RestoreKey, subject: &Subject<'_>, envelope: Envelope<Value>) -> Result<Envelope<Value>, MacError> {
+pub fn stamp(
+    key: &RestoreKey,
+    subject: &MacSubject<'_>,
+    envelope: Envelope<Value>,
+) -> Result<Envelope<Value>, MacError> {
     let code = mac(key, subject, &envelope.payload)?.finalize().into_bytes();
     Ok(Envelope { mac: Some(STANDARD.encode(code)), ..envelope })
 }
@@ -213,7 +221,11 @@ pub fn stamp(key: &RestoreKey, subject: &Subject<'_>, envelope: Envelope<Value>)
 ///
 /// # Errors
 /// The content cannot be written as canonical JSON, exactly.
-pub fn seal<T: Serialize>(key: &RestoreKey, subject: &Subject<'_>, payload: &T) -> Result<Envelope<Value>, MacError> {
+pub fn seal<T: Serialize>(
+    key: &RestoreKey,
+    subject: &MacSubject<'_>,
+    payload: &T,
+) -> Result<Envelope<Value>, MacError> {
     let payload = serde_json::to_value(payload).map_err(DocumentError::Malformed)?;
     stamp(key, subject, Envelope::unsigned(payload))
 }
@@ -225,9 +237,9 @@ pub fn seal<T: Serialize>(key: &RestoreKey, subject: &Subject<'_>, payload: &T) 
 ///
 /// # Errors
 /// It has no MAC, the MAC does not fit, or the content is of another place or cannot be read.
-pub fn open<T: DeserializeOwned + Placed>(
+pub fn open<T: DeserializeOwned + MacDocument>(
     key: &RestoreKey,
-    subject: &Subject<'_>,
+    subject: &MacSubject<'_>,
     envelope: Envelope<Value>,
 ) -> Result<T, MacError> {
     let Envelope { format_version: _, payload, key_id: _, signature: _, mac: found } = envelope;
@@ -250,7 +262,7 @@ pub fn open_decision(
     let writer = envelope.payload.get("nodeName").and_then(Value::as_str);
     let member = order.members.iter().find(|member| Some(member.node_name.as_str()) == writer);
     let node = &member.ok_or(MacError::Forged)?.node_name;
-    open(key, &Subject::decision(&order.cluster, &order.restore_id, digest, node), envelope)
+    open(key, &MacSubject::decision(&order.cluster, &order.restore_id, digest, node), envelope)
 }
 
 #[cfg(test)]

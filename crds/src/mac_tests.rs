@@ -30,19 +30,19 @@ fn decision(node: &str) -> Decision {
 fn a_mark_counts_only_in_its_own_place_under_its_own_order() {
     let (key, id, order) = (RestoreKey::new(KEY), id(), order_digest());
     let (m0, m1) = (NodeName::from("m0"), NodeName::from("m1"));
-    let place = Subject::mark("uid", &id, &order, &m0, MarkStep::Verified);
+    let place = MacSubject::mark("uid", &id, &order, &m0, MarkStep::Verified);
     let sealed = seal(&key, &place, &mark(&m0)).unwrap();
     assert_eq!(open::<Mark>(&key, &place, sealed.clone()).unwrap(), mark(&m0));
 
     let other_id = RestoreId::new("n", "a", 2, "s");
     let other_order = "0".repeat(64).parse().unwrap();
     for elsewhere in [
-        Subject::mark("uid", &id, &order, &m1, MarkStep::Verified),
-        Subject::mark("uid", &id, &order, &m0, MarkStep::Prepared),
-        Subject::mark("uid", &id, &other_order, &m0, MarkStep::Verified),
-        Subject::mark("uid", &other_id, &order, &m0, MarkStep::Verified),
-        Subject::mark("other", &id, &order, &m0, MarkStep::Verified),
-        Subject { kind: DocumentKind::Decision, ..place },
+        MacSubject::mark("uid", &id, &order, &m1, MarkStep::Verified),
+        MacSubject::mark("uid", &id, &order, &m0, MarkStep::Prepared),
+        MacSubject::mark("uid", &id, &other_order, &m0, MarkStep::Verified),
+        MacSubject::mark("uid", &other_id, &order, &m0, MarkStep::Verified),
+        MacSubject::mark("other", &id, &order, &m0, MarkStep::Verified),
+        MacSubject { kind: DocumentKind::Decision, ..place },
     ] {
         assert!(matches!(open::<Mark>(&key, &elsewhere, sealed.clone()), Err(MacError::Forged)), "{elsewhere:?}");
     }
@@ -51,7 +51,7 @@ fn a_mark_counts_only_in_its_own_place_under_its_own_order() {
 #[test]
 fn content_that_says_to_belong_elsewhere_is_refused_though_its_mac_fits() {
     let (key, id, order, m0) = (RestoreKey::new(KEY), id(), order_digest(), NodeName::from("m0"));
-    let place = Subject::mark("uid", &id, &order, &m0, MarkStep::Verified);
+    let place = MacSubject::mark("uid", &id, &order, &m0, MarkStep::Verified);
     let other_order: OrderDigest = "0".repeat(64).parse().unwrap();
     for misplaced in [
         Mark { node_name: "m1".into(), ..mark(&m0) },
@@ -67,7 +67,7 @@ fn content_that_says_to_belong_elsewhere_is_refused_though_its_mac_fits() {
 #[test]
 fn changed_content_another_key_and_no_mac_are_refused() {
     let (key, id, order, m0) = (RestoreKey::new(KEY), id(), order_digest(), NodeName::from("m0"));
-    let place = Subject::mark("uid", &id, &order, &m0, MarkStep::Verified);
+    let place = MacSubject::mark("uid", &id, &order, &m0, MarkStep::Verified);
     let sealed = seal(&key, &place, &mark(&m0)).unwrap();
     let mut changed = sealed.clone();
     changed.payload["counter"] = 4.into();
@@ -81,7 +81,7 @@ fn changed_content_another_key_and_no_mac_are_refused() {
 #[test]
 fn fields_of_a_newer_minor_version_are_covered_and_passed_over() {
     let (key, id, order, m0) = (RestoreKey::new(KEY), id(), order_digest(), NodeName::from("m0"));
-    let place = Subject::mark("uid", &id, &order, &m0, MarkStep::Verified);
+    let place = MacSubject::mark("uid", &id, &order, &m0, MarkStep::Verified);
     let mut later = serde_json::to_value(mark(&m0)).unwrap();
     later["later"] = true.into();
     let sealed = seal(&key, &place, &later).unwrap();
@@ -94,7 +94,7 @@ fn a_decision_counts_from_any_member_of_the_order_and_from_nobody_else() {
     let (digest, id) = (order_digest(), id());
     let by = |node: &str, says: &str| {
         let node = NodeName::from(node);
-        seal(&key, &Subject::decision("uid", &id, &digest, &node), &decision(says)).unwrap()
+        seal(&key, &MacSubject::decision("uid", &id, &digest, &node), &decision(says)).unwrap()
     };
     assert_eq!(open_decision(&key, &order, &digest, by("m0", "m0")).unwrap(), decision("m0"));
     assert!(matches!(open_decision(&key, &order, &digest, by("m2", "m2")), Err(MacError::Forged)), "lost, no member");
@@ -121,11 +121,11 @@ fn an_outcome_is_that_of_its_node() {
         outage_seconds: Some(12),
         time: "2026-11-24T02:03:04Z".parse().unwrap(),
     };
-    let place = Subject::outcome("uid", &id, &digest, &m0);
+    let place = MacSubject::outcome("uid", &id, &digest, &m0);
     let sealed = seal(&key, &place, &outcome).unwrap();
     assert_eq!(open::<NodeOutcome>(&key, &place, sealed.clone()).unwrap(), outcome);
     let m1 = NodeName::from("m1");
-    let elsewhere = Subject::outcome("uid", &id, &digest, &m1);
+    let elsewhere = MacSubject::outcome("uid", &id, &digest, &m1);
     assert!(matches!(open::<NodeOutcome>(&key, &elsewhere, sealed), Err(MacError::Forged)));
 }
 
@@ -134,7 +134,7 @@ fn an_outcome_is_that_of_its_node() {
 #[test]
 fn marks_and_decision_are_written_as_their_format_says() {
     let (key, id, order, m0) = (RestoreKey::new(KEY), id(), order_digest(), NodeName::from("m0"));
-    let place = Subject::mark("uid", &id, &order, &m0, MarkStep::Verified);
+    let place = MacSubject::mark("uid", &id, &order, &m0, MarkStep::Verified);
     let text = |sealed: Envelope<Value>| String::from_utf8(sealed.to_bytes().unwrap()).unwrap();
     let ones = "1".repeat(64);
     assert_eq!(
@@ -143,7 +143,7 @@ fn marks_and_decision_are_written_as_their_format_says() {
             r#"{{"formatVersion":"1.0","mac":"vDYlMzEeQnhXGYLDTubTkvEA4u2uzSD/w4929vCjdSo=","payload":{{"claim":{{"step":"Verified"}},"counter":3,"nodeName":"m0","orderDigest":"{ones}","restoreId":"{id}"}}}}"#
         ) + "\n"
     );
-    let place = Subject::decision("uid", &id, &order, &m0);
+    let place = MacSubject::decision("uid", &id, &order, &m0);
     assert_eq!(
         text(seal(&key, &place, &decision("m0")).unwrap()),
         format!(
@@ -155,7 +155,7 @@ fn marks_and_decision_are_written_as_their_format_says() {
 #[test]
 fn a_mark_or_decision_of_another_version_is_not_read_as_one_of_this() {
     let (key, id, order, m0) = (RestoreKey::new(KEY), id(), order_digest(), NodeName::from("m0"));
-    let place = Subject::mark("uid", &id, &order, &m0, MarkStep::Verified);
+    let place = MacSubject::mark("uid", &id, &order, &m0, MarkStep::Verified);
     let later = Envelope { format_version: "2.0".to_owned(), ..seal(&key, &place, &mark(&m0)).unwrap() };
     assert!(matches!(Envelope::<Value>::from_bytes(&later.to_bytes().unwrap()), Err(DocumentError::Newer { .. })));
     // A word that this version does not know says nothing to it: a later version that adds one raises the format.
@@ -165,7 +165,7 @@ fn a_mark_or_decision_of_another_version_is_not_read_as_one_of_this() {
     assert!(matches!(open::<Mark>(&key, &place, sealed), Err(MacError::Document(_))));
     let mut unknown = serde_json::to_value(decision("m0")).unwrap();
     unknown["verdict"] = "Perhaps".into();
-    let place = Subject::decision("uid", &id, &order, &m0);
+    let place = MacSubject::decision("uid", &id, &order, &m0);
     let sealed = seal(&key, &place, &unknown).unwrap();
     assert!(matches!(open::<Decision>(&key, &place, sealed), Err(MacError::Document(_))));
 }

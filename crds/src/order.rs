@@ -20,7 +20,7 @@ use sha2::{Digest, Sha256};
 
 use crate::document::{DocumentError, Envelope, digest, exact_digest};
 use crate::identifier::{BackupId, NodeName};
-use crate::mac::{MacError, RestoreKey, Subject, open, stamp};
+use crate::mac::{MacError, MacSubject, RestoreKey, open, stamp};
 use crate::restore::RestartKubelets;
 use crate::signing::{Domain, KnownKeys, SignatureState, SigningKey};
 
@@ -238,8 +238,8 @@ impl Order {
         stamp(key, &self.subject(&digest), envelope)
     }
 
-    fn subject<'a>(&'a self, digest: &'a OrderDigest) -> Subject<'a> {
-        Subject::order(&self.cluster, &self.restore_id, digest, &self.author)
+    fn subject<'a>(&'a self, digest: &'a OrderDigest) -> MacSubject<'a> {
+        MacSubject::order(&self.cluster, &self.restore_id, digest, &self.author)
     }
 }
 

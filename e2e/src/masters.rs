@@ -125,7 +125,7 @@ pub fn equip(bed: &Testbed, program: &Path) -> Result<()> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct MemberAnswer {
+pub struct EtcdStatusAnswer {
     pub cluster: u64,
     pub member: u64,
     pub leader: u64,
@@ -281,14 +281,14 @@ impl TestMasters {
         Ok(names.split_whitespace().filter(|name| *name != "kube-root-ca.crt").map(str::to_owned).collect())
     }
 
-    pub async fn told(&self, node: &TestbedNode) -> Result<MemberAnswer> {
+    pub async fn told(&self, node: &TestbedNode) -> Result<EtcdStatusAnswer> {
         let endpoint = format!("--endpoints=https://{}:2379", node.ip);
         let args = ["endpoint", "status", "--command-timeout=3s", "-w", "json", &endpoint];
         let text = self.bed.etcdctl(node, &args).await?;
         let value: Value = serde_json::from_str(&text)?;
         let status = value.pointer("/0/Status").context("no status")?;
         let number = |path: &str| status.pointer(path).and_then(Value::as_u64).with_context(|| format!("no {path}"));
-        Ok(MemberAnswer {
+        Ok(EtcdStatusAnswer {
             cluster: number("/header/cluster_id")?,
             member: number("/header/member_id")?,
             leader: number("/leader").unwrap_or_default(),

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use lifeboat_e2e::masters::{BUMP, BuildKind, LIFEBOAT, MemberAnswer, TestMasters, line_or};
+use lifeboat_e2e::masters::{BUMP, BuildKind, EtcdStatusAnswer, LIFEBOAT, TestMasters, line_or};
 use lifeboat_e2e::pages::{commands, enter_on_all, stop_by, type_commands};
 use lifeboat_e2e::restores::{ENDS, HostRestores};
 use lifeboat_e2e::wait::eventually;
@@ -91,7 +91,7 @@ async fn wait_supervised(masters: &TestMasters, node: &TestbedNode) -> Result<()
 }
 
 /// The steps between, as two blocks of the page have them, and all that starts with the last one.
-async fn restore(masters: &TestMasters, on_first: &str, on_others: &str) -> Result<MemberAnswer> {
+async fn restore(masters: &TestMasters, on_first: &str, on_others: &str) -> Result<EtcdStatusAnswer> {
     let [first, others @ ..] = masters.nodes() else { unreachable!("three masters") };
     stop_by(masters, PAGE, POD).await?;
     let said = type_commands(masters, first, &commands(PAGE, on_first)).await?;

@@ -10,7 +10,7 @@ use futures::StreamExt;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::runtime::watcher::{self, Event, watcher};
 use kube::{Api, Client};
-use lifeboat_e2e::masters::{BUMP, BuildKind, LIFEBOAT, MANIFESTS_OFF, MemberAnswer, TestMasters, VOLUME, line_or};
+use lifeboat_e2e::masters::{BUMP, BuildKind, EtcdStatusAnswer, LIFEBOAT, MANIFESTS_OFF, TestMasters, VOLUME, line_or};
 use lifeboat_e2e::restores::{DIRECTORY, describe, place};
 use lifeboat_e2e::schema;
 use lifeboat_e2e::wait::eventually;
@@ -174,7 +174,7 @@ async fn refusals_while_it_is_stopped(masters: &TestMasters, file: &str, other: 
 }
 
 /// Taken back before the start: everything is kept, what was made after the snapshot too.
-async fn abort_keeps_everything(masters: &TestMasters, before: MemberAnswer) -> Result<()> {
+async fn abort_keeps_everything(masters: &TestMasters, before: EtcdStatusAnswer) -> Result<()> {
     for node in &masters.nodes()[..2] {
         masters.restore(node, &["--abort"]).await?.done()?;
         masters.restore(node, &["--abort"]).await?.refused(&["nothing is staged"])?;
@@ -189,7 +189,7 @@ async fn abort_keeps_everything(masters: &TestMasters, before: MemberAnswer) -> 
 }
 
 /// What is true once all were restored.
-async fn see_restored(masters: &TestMasters, before: MemberAnswer) -> Result<MemberAnswer> {
+async fn see_restored(masters: &TestMasters, before: EtcdStatusAnswer) -> Result<EtcdStatusAnswer> {
     let cluster = masters.see_equal().await?;
     ensure!(cluster != before.cluster, "the cluster's identity is the old one");
     for node in masters.nodes() {
@@ -212,7 +212,7 @@ async fn see_restored(masters: &TestMasters, before: MemberAnswer) -> Result<Mem
 /// An old watch ends as compacted, in etcd and in Kubernetes, and a controller lists everything again.
 async fn see_old_watches_end(
     masters: &TestMasters,
-    before: MemberAnswer,
+    before: EtcdStatusAnswer,
     follower: &TestReflector,
     lists: usize,
 ) -> Result<()> {

@@ -25,7 +25,7 @@ use crate::kind::WatchedResource;
 use crate::leadership::LeadershipGate;
 use crate::readiness::{OperatorReadiness, WriteKind};
 use crate::stores::WatchedObject;
-use lifeboat_process::api_error::{api_words, is_admission};
+use lifeboat_process::api_error::{describe_api_error, is_admission};
 
 /// The one kind that is written here and is not among the five.
 const POD: &str = "Pod";
@@ -116,7 +116,7 @@ impl ReconcileError {
             kube::Error::Api(status) if matches!(status.code, 400 | 422) => {
                 Self::Refused { kind, message: status.message.clone() }
             }
-            other => Self::Unavailable(api_words(&other)),
+            other => Self::Unavailable(describe_api_error(&other)),
         }
     }
 }
@@ -169,7 +169,7 @@ impl ObjectWriter {
     }
 
     /// Whether an error is worth a line. Of an API server that is away every object tells, again and again.
-    pub fn is_news(&self, error: &ReconcileError) -> bool {
+    pub fn is_worth_logging(&self, error: &ReconcileError) -> bool {
         match error {
             ReconcileError::Unavailable(_) | ReconcileError::TimedOut | ReconcileError::NotLeading => {
                 !self.is_away.swap(true, Ordering::Relaxed)
@@ -311,7 +311,11 @@ impl ObjectWriter {
     ///
     /// # Errors
     /// What the API server answers, except that the member is gone.
-    pub async fn note_told(&self, member: &EtcdMember, restore_id: &str) -> Result<WriteOutcome, ReconcileError> {
+    pub async fn note_recreated_restore(
+        &self,
+        member: &EtcdMember,
+        restore_id: &str,
+    ) -> Result<WriteOutcome, ReconcileError> {
         self.pass_gate()?;
         let patch = json!({"metadata": {"annotations": {label::TOLD: restore_id}}});
         let params = PatchParams { field_manager: Some(OPERATOR_FIELD_MANAGER.to_owned()), ..PatchParams::default() };
@@ -482,7 +486,10 @@ mod tests {
             writer.create_backup(&backup(), &backup()).await,
             writer.delete_backup(&backup()).await.map(drop),
             writer.create_restore(&EtcdRestore::new("r", spec())).await,
-            writer.note_told(&EtcdMember::new("m1", lifeboat_crds::member::EtcdMemberSpec {}), "id").await.map(drop),
+            writer
+                .note_recreated_restore(&EtcdMember::new("m1", lifeboat_crds::member::EtcdMemberSpec {}), "id")
+                .await
+                .map(drop),
             writer.create_pod(&Pod::default()).await,
             writer.delete_pod("p").await,
         ];
@@ -593,7 +600,7 @@ mod tests {
         let member = EtcdMember::new("m1", lifeboat_crds::member::EtcdMemberSpec {});
         let calls = async {
             writer.create_restore(&EtcdRestore::new("r", spec())).await.unwrap();
-            writer.note_told(&member, "id").await.unwrap()
+            writer.note_recreated_restore(&member, "id").await.unwrap()
         };
         let (written, ()) = tokio::join!(calls, script);
         assert_eq!(written, WriteOutcome::Applied);

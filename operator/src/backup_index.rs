@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use kube::ResourceExt;
 use lifeboat_crds::condition::find;
 use lifeboat_crds::{Assignment, ConditionType, EtcdBackup, NodeName};
-use lifeboat_decisions::location::{found_loss, may_be_to_blame};
+use lifeboat_decisions::location::{found_loss, is_location_failure};
 
 /// Shared by the watch that keeps it and all who ask. It never holds more than the cache it is made of shows.
 #[derive(Clone, Debug, Default)]
@@ -86,7 +86,7 @@ impl BackupIndexData {
             note_newest(&mut self.last_used, node_name, time.0);
         }
         let location = &run.spec.location_ref.name;
-        for failed in status.attempts.iter().filter(|failed| may_be_to_blame(failed.error.reason())) {
+        for failed in status.attempts.iter().filter(|failed| is_location_failure(failed.error.reason())) {
             note_newest(&mut self.newest_failure, location, failed.time.0);
         }
         if let Some(complete) = find(&status.conditions, ConditionType::Complete).filter(|it| it.status == "True") {

@@ -7,7 +7,7 @@ use std::time::Instant;
 use kube::ResourceExt;
 use kube::runtime::reflector::Store;
 use lifeboat_crds::{EtcdBackup, EtcdBackupStatus, label};
-use lifeboat_decisions::backup::{BackupDecision, RecordDisposition, concerns, decide_backup, missing_mark};
+use lifeboat_decisions::backup::{BackupDecision, RecordDisposition, decide_backup, mentions_backups, missing_mark};
 use lifeboat_decisions::event::EventDraft;
 use serde_json::json;
 
@@ -110,7 +110,7 @@ fn is_of(backup: &EtcdBackup, schedule: &str) -> bool {
 /// Names of the backups that the last listing of a location has something to say of.
 fn listed(stores: &ObjectCaches, location: &str, is_on_it: impl Fn(&EtcdBackup) -> bool) -> Vec<String> {
     let Some(location) = stores.location(location) else { return Vec::new() };
-    let Some(is_meant) = concerns(&location) else { return Vec::new() };
+    let Some(is_meant) = mentions_backups(&location) else { return Vec::new() };
     named(stores, |backup| is_on_it(backup) && is_meant(backup))
 }
 

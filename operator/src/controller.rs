@@ -122,7 +122,7 @@ pub async fn run_controller<C: Controller>(context: Arc<ControllerContext>, shut
                 Ok(_) | Err(controller::Error::ObjectNotFound(_)) => {}
                 Err(controller::Error::ReconcilerFailed(error, object)) => {
                     context.metrics.count_error(C::NAME, error.reason());
-                    if context.writer.is_news(&error) {
+                    if context.writer.is_worth_logging(&error) {
                         tracing::warn!(controller = C::NAME, object = %object.name, %error, "reconcile failed");
                     }
                 }

@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::time::timeout;
 
-use lifeboat_process::api_error::api_words;
+use lifeboat_process::api_error::describe_api_error;
 
 /// Longest time for one event.
 const PUBLISH_TIMEOUT: Duration = Duration::from_secs(3);
@@ -59,7 +59,7 @@ impl EventPublisher {
             match timeout(PUBLISH_TIMEOUT, recorder.publish(&event, &object)).await {
                 Ok(Ok(())) => {}
                 Ok(Err(error)) => {
-                    tracing::warn!(error = api_words(&error), reason = event.reason, "event not published");
+                    tracing::warn!(error = describe_api_error(&error), reason = event.reason, "event not published");
                 }
                 Err(_elapsed) => tracing::warn!(reason = event.reason, "event not published in time"),
             }

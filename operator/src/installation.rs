@@ -12,7 +12,7 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::api::{ObjectMeta, PostParams};
 use kube::{Api, Client};
 use lifeboat_crds::signing::{INSTALLATION_SECRET, SIGNING_KEY, SIGNING_PUB, SigningKey, SigningKeyError};
-use lifeboat_process::api_error::api_words;
+use lifeboat_process::api_error::describe_api_error;
 use rand::TryRngCore;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -35,7 +35,7 @@ enum InstallationError {
     Key(#[from] SigningKeyError),
     #[error("the API server did not answer within {} s", CALL_TIMEOUT.as_secs())]
     TimedOut,
-    #[error("{}", api_words(.0))]
+    #[error("{}", describe_api_error(.0))]
     Api(#[from] kube::Error),
 }
 

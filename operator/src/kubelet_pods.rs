@@ -12,7 +12,7 @@ use lifeboat_crds::{EtcdRestore, NodeName, label};
 use lifeboat_decisions::restore::kubelets::{
     KubeletPod, KubeletPodChanges, KubeletPodState, ObservedKubeletPod, ObservedWorker,
 };
-use lifeboat_process::api_error::api_words;
+use lifeboat_process::api_error::describe_api_error;
 
 use crate::apply::{ObjectWriter, ReconcileError};
 
@@ -22,7 +22,7 @@ const DEADLINE: Duration = Duration::from_secs(5);
 const COMMAND: &str = "restart-kubelet";
 
 /// A worker, and the pods that restart kubelets for its restore; nothing where they cannot be read now.
-pub async fn fetch_turn(client: Client, restore: &EtcdRestore, node: NodeName) -> Option<ObservedWorker> {
+pub async fn fetch_worker(client: Client, restore: &EtcdRestore, node: NodeName) -> Option<ObservedWorker> {
     let restore_id = restore.status.as_ref()?.restore_id.as_ref()?;
     let pods: Api<Pod> = Api::namespaced(client.clone(), restore.metadata.namespace.as_deref()?);
     let nodes: Api<Node> = Api::all(client);
@@ -36,7 +36,7 @@ pub async fn fetch_turn(client: Client, restore: &EtcdRestore, node: NodeName) -
         Ok(Ok((pods, is_ready))) => {
             return Some(ObservedWorker { node, is_ready, pods: pods.iter().map(seen_pod).collect() });
         }
-        Ok(Err(error)) => api_words(&error),
+        Ok(Err(error)) => describe_api_error(&error),
         Err(_elapsed) => format!("no answer within {} s", DEADLINE.as_secs()),
     };
     tracing::warn!(error = words, %node, "the kubelet of a worker cannot be seen to");
@@ -86,11 +86,11 @@ fn is_ready(node: &Node) -> bool {
 
 fn seen_pod(pod: &Pod) -> ObservedKubeletPod {
     let node = pod.spec.as_ref().and_then(|spec| spec.node_name.clone()).unwrap_or_default();
-    ObservedKubeletPod { name: pod.name_any(), node: NodeName(node), standing: standing_of(pod) }
+    ObservedKubeletPod { name: pod.name_any(), node: NodeName(node), standing: pod_state_of(pod) }
 }
 
 /// How a pod is, with the most telling of its words.
-fn standing_of(pod: &Pod) -> KubeletPodState {
+fn pod_state_of(pod: &Pod) -> KubeletPodState {
     let status = pod.status.clone().unwrap_or_default();
     let container = status.container_statuses.into_iter().flatten().next();
     let ContainerState { running: _, terminated, waiting } = container.and_then(|it| it.state).unwrap_or_default();
@@ -136,7 +136,7 @@ mod tests {
             (json!({}), waiting("Pending")),
         ] {
             let pod = serde_json::from_value(json!({"metadata": {"name": "p"}, "status": status})).unwrap();
-            assert_eq!(standing_of(&pod), expected, "{pod:?}");
+            assert_eq!(pod_state_of(&pod), expected, "{pod:?}");
         }
     }
 }

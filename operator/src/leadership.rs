@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::lease::{LEASE_NAME, LeaseDecision, RENEW_INTERVAL, decide_lease, held_lease, leading_time, released_lease};
 use crate::readiness::{OperatorReadiness, WriteKind};
-use lifeboat_process::api_error::{api_words, is_admission};
+use lifeboat_process::api_error::{describe_api_error, is_admission};
 
 /// Longest time for one reading or writing of the Lease.
 const CALL_TIMEOUT: Duration = Duration::from_secs(4);
@@ -34,7 +34,7 @@ impl LeadershipGate {
     }
 
     /// A gate for what is said because nobody can lead. It closes before anybody could have taken the lease for long.
-    pub fn of_nobody() -> Self {
+    pub fn leaderless() -> Self {
         Self(watch::channel(Some(Instant::now() + RENEW_INTERVAL)).1)
     }
 
@@ -62,7 +62,7 @@ pub enum LeadershipLost {
 enum ElectionError {
     #[error("the API server did not answer within {} s", CALL_TIMEOUT.as_secs())]
     TimedOut,
-    #[error("{}", api_words(.0))]
+    #[error("{}", describe_api_error(.0))]
     Api(#[from] kube::Error),
 }
 
@@ -185,7 +185,9 @@ impl LeaderElection {
         let lease = released_lease(&held, Timestamp::now());
         match timeout(CALL_TIMEOUT, self.leases.replace(LEASE_NAME, &PostParams::default(), &lease)).await {
             Ok(Ok(_)) => tracing::info!("lease released"),
-            Ok(Err(error)) => tracing::warn!(error = api_words(&error), "lease not released; it ends by itself"),
+            Ok(Err(error)) => {
+                tracing::warn!(error = describe_api_error(&error), "lease not released; it ends by itself")
+            }
             Err(_elapsed) => tracing::warn!("lease not released in time; it ends by itself"),
         }
     }

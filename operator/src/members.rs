@@ -71,5 +71,5 @@ async fn apply_recreation(
     if let Some(restore) = create {
         context.writer.create_restore(restore).await?;
     }
-    context.writer.note_told(member, told).await.map(drop)
+    context.writer.note_recreated_restore(member, told).await.map(drop)
 }

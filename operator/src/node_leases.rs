@@ -8,7 +8,7 @@ use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
 use lifeboat_crds::NodeName;
 use lifeboat_decisions::restore::leases::NodeLease;
-use lifeboat_process::api_error::api_words;
+use lifeboat_process::api_error::describe_api_error;
 
 /// Where kubelets keep them.
 const NAMESPACE: &str = "kube-node-lease";
@@ -20,7 +20,7 @@ pub async fn fetch_node_leases(client: Client) -> Option<Vec<NodeLease>> {
     let leases: Api<Lease> = Api::namespaced(client, NAMESPACE);
     let words = match tokio::time::timeout(DEADLINE, leases.list(&ListParams::default())).await {
         Ok(Ok(list)) => return Some(list.into_iter().map(node_lease).collect()),
-        Ok(Err(error)) => api_words(&error),
+        Ok(Err(error)) => describe_api_error(&error),
         Err(_elapsed) => format!("no answer within {} s", DEADLINE.as_secs()),
     };
     tracing::warn!(error = words, "which workers are back is not known: leases in {NAMESPACE} cannot be read");

@@ -18,7 +18,7 @@ use lifeboat_decisions::restore::recreation::{RestoreRecreation, decide_recreati
 use lifeboat_decisions::restore::{ObservedRestore, has_ended, is_candidate, pinned_backup};
 use lifeboat_decisions::retention::{ObservedRetention, is_covered, last_restore, past_restores};
 use lifeboat_decisions::schedule::{ObservedSchedule, newest_run};
-use lifeboat_decisions::{LocationView, TrackedMember};
+use lifeboat_decisions::{LocationView, TrackedAgent};
 
 use crate::assignments::{NodeUsage, RecentAssignments};
 use crate::kind::WatchedResource;
@@ -27,7 +27,10 @@ use crate::stores::{ObjectCaches, WatchedObject, readable};
 
 /// Every backup in the cache that has to do with a schedule, for [`observe_schedule`]: its own, and those whose names
 /// its runs could want.
-pub fn around_schedule(schedule: &EtcdBackupSchedule, stores: &ObjectCaches) -> Vec<Arc<WatchedObject<EtcdBackup>>> {
+pub fn backups_for_schedule(
+    schedule: &EtcdBackupSchedule,
+    stores: &ObjectCaches,
+) -> Vec<Arc<WatchedObject<EtcdBackup>>> {
     let name = schedule.name_any();
     // Names of runs begin with the schedule's own.
     let prefix = format!("{name}-");
@@ -37,7 +40,7 @@ pub fn around_schedule(schedule: &EtcdBackupSchedule, stores: &ObjectCaches) -> 
     })
 }
 
-/// What is known around a schedule. `around` is what [`around_schedule`] gave.
+/// What is known around a schedule. `around` is what [`backups_for_schedule`] gave.
 pub fn observe_schedule<'o>(
     schedule: &EtcdBackupSchedule,
     around: &'o [Arc<WatchedObject<EtcdBackup>>],
@@ -106,7 +109,7 @@ fn planned(stores: &ObjectCaches) -> BTreeMap<(String, String), String> {
 
 /// Every backup in the cache that a restore could mean, for [`observe_restore`]. One that has ended means none any
 /// more.
-pub fn around_restore(restore: &EtcdRestore, stores: &ObjectCaches) -> Vec<Arc<WatchedObject<EtcdBackup>>> {
+pub fn backups_for_restore(restore: &EtcdRestore, stores: &ObjectCaches) -> Vec<Arc<WatchedObject<EtcdBackup>>> {
     match &restore.spec.cluster {
         Some(request) if !has_ended(restore) => {
             stores.backups.state_filter(|guarded| guarded.0.as_ref().is_ok_and(|backup| is_candidate(request, backup)))
@@ -115,7 +118,7 @@ pub fn around_restore(restore: &EtcdRestore, stores: &ObjectCaches) -> Vec<Arc<W
     }
 }
 
-/// What is known around a restore. `around` is what [`around_restore`] gave.
+/// What is known around a restore. `around` is what [`backups_for_restore`] gave.
 pub fn observe_restore<'o>(
     restore: &EtcdRestore,
     around: &'o [Arc<WatchedObject<EtcdBackup>>],
@@ -243,7 +246,7 @@ pub fn observe_member(
         .filter_map(|guarded| guarded.0.as_ref().ok())
         .filter_map(|member| member.status.as_ref()?.facts.agreement.clone());
     ObservedMember {
-        seen: TrackedMember { member: member.clone(), unchanged_for: unchanged_for(member, liveness, now) },
+        seen: TrackedAgent { member: member.clone(), unchanged_for: unchanged_for(member, liveness, now) },
         agreements: agreements.collect(),
     }
 }
@@ -263,12 +266,12 @@ fn sighting(backup: &EtcdBackup, stores: &ObjectCaches) -> ArchiveObservation {
     location.map_or(ArchiveObservation::Unsaid, |location| ArchiveObservation::of(backup, location))
 }
 
-fn seen_members(stores: &ObjectCaches, liveness: &LivenessTracker, now: Instant) -> Vec<TrackedMember> {
+fn seen_members(stores: &ObjectCaches, liveness: &LivenessTracker, now: Instant) -> Vec<TrackedAgent> {
     let members = readable(&stores.members);
     let seen = members
         .iter()
         .filter_map(|guarded| guarded.0.as_ref().ok())
-        .map(|member| TrackedMember { member: member.clone(), unchanged_for: unchanged_for(member, liveness, now) });
+        .map(|member| TrackedAgent { member: member.clone(), unchanged_for: unchanged_for(member, liveness, now) });
     seen.collect()
 }
 
@@ -351,7 +354,7 @@ mod tests {
     fn a_schedule_sees_its_own_backups_and_the_names_it_could_want() {
         let stores = stores("Forbid");
         let nightly = stores.schedule("nightly").unwrap();
-        let around = around_schedule(&nightly, &stores);
+        let around = backups_for_schedule(&nightly, &stores);
         let observed = observe_schedule(&nightly, &around, &stores);
         let mut own: Vec<_> = observed.backups.iter().map(|backup| backup.name_any()).collect();
         own.sort();

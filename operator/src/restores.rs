@@ -7,16 +7,16 @@ use std::time::Instant;
 use kube::ResourceExt;
 use kube::runtime::reflector::Store;
 use lifeboat_crds::{EtcdRestore, EtcdRestoreStatus};
-use lifeboat_decisions::restore::kubelets::whose_turn;
-use lifeboat_decisions::restore::workers::next_look;
+use lifeboat_decisions::restore::kubelets::worker_to_observe;
+use lifeboat_decisions::restore::workers::next_lease_check;
 use lifeboat_decisions::restore::{RestoreDecision, decide_restore, has_ended};
 
 use crate::apply::{ReconcileError, WriteOutcome, WritePrecondition};
 use crate::controller::{Controller, ControllerContext, Requeue, now};
 use crate::kind::{ChangedObject, ResourceKind};
-use crate::kubelet_pods::{apply_pods, fetch_turn};
+use crate::kubelet_pods::{apply_pods, fetch_worker};
 use crate::node_leases::fetch_node_leases;
-use crate::observe::{around_restore, observe_restore};
+use crate::observe::{backups_for_restore, observe_restore};
 use crate::stores::{ObjectCaches, WatchedObject, readable};
 
 /// The controller of EtcdRestores.
@@ -49,14 +49,14 @@ impl Controller for RestoreController {
     }
 
     async fn reconcile(context: &ControllerContext, restore: &EtcdRestore) -> Result<Requeue, ReconcileError> {
-        let around = around_restore(restore, &context.stores);
+        let around = backups_for_restore(restore, &context.stores);
         let mut observed = observe_restore(restore, &around, &context.stores, &context.liveness, Instant::now());
         observed.may_restart_workers = context.worker_pod.is_some();
-        if restore.status.as_ref().is_some_and(|status| next_look(status, now()).is_some()) {
+        if restore.status.as_ref().is_some_and(|status| next_lease_check(status, now()).is_some()) {
             observed.leases = fetch_node_leases(context.writer.client()).await;
         }
-        if let Some(node) = whose_turn(&observed) {
-            observed.turn = fetch_turn(context.writer.client(), restore, node).await;
+        if let Some(node) = worker_to_observe(&observed) {
+            observed.turn = fetch_worker(context.writer.client(), restore, node).await;
         }
         let RestoreDecision { status, events, pods, requeue_after } = decide_restore(&observed, now());
         // The agents write `execution` and `nodes`.
@@ -155,9 +155,9 @@ mod tests {
     fn a_restore_sees_what_it_could_mean_and_the_others() {
         let (stores, liveness, start) = (stores(), LivenessTracker::default(), Instant::now());
         let cached = |name: &str| crate::stores::find_object(&stores.restores, "lifeboat", name).unwrap();
-        assert!(around_restore(&cached("ended"), &stores).is_empty(), "it means none any more");
+        assert!(backups_for_restore(&cached("ended"), &stores).is_empty(), "it means none any more");
         liveness.saw(ResourceKind::Restore, "planned", ValueFingerprint::of(&1), start);
-        let around = around_restore(&cached("planned"), &stores);
+        let around = backups_for_restore(&cached("planned"), &stores);
         let observed = observe_restore(&cached("planned"), &around, &stores, &liveness, start + Duration::from_secs(7));
         assert_eq!(observed.backups.iter().map(|backup| backup.name_any()).collect::<Vec<_>>(), ["nightly-1"]);
         assert_eq!(observed.others.iter().map(ResourceExt::name_any).collect::<Vec<_>>(), ["ended"]);

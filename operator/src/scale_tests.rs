@@ -16,7 +16,7 @@ use crate::backups::BackupController;
 use crate::controller::Controller;
 use crate::kind::{ChangedObject, ResourceKind};
 use crate::liveness::LivenessTracker;
-use crate::observe::{around_schedule, observe_backup, observe_location, observe_schedule};
+use crate::observe::{backups_for_schedule, observe_backup, observe_location, observe_schedule};
 use crate::schedules::ScheduleController;
 use crate::stores::ObjectCaches;
 
@@ -96,7 +96,7 @@ fn ten_thousand_records_hold_nobody_up() {
     let (liveness, assignments, now) = (LivenessTracker::default(), RecentAssignments::default(), Instant::now());
     let hourly = stores.schedule("hourly").unwrap();
     let decided = timed("deciding upon the schedule", || {
-        let around = around_schedule(&hourly, &stores);
+        let around = backups_for_schedule(&hourly, &stores);
         decide_schedule(&observe_schedule(&hourly, &around, &stores), at(RECORDS))
     });
     assert_eq!(decided.status.retained.unwrap().count, RECORDS);

@@ -14,7 +14,7 @@ use crate::apply::{ObjectWriter, ReconcileError, WriteOutcome, WritePrecondition
 use crate::controller::{Controller, ControllerContext, Requeue, now};
 use crate::kind::{ChangedObject, ResourceKind};
 use crate::leadership::LeadershipGate;
-use crate::observe::{around_schedule, observe_retention, observe_schedule};
+use crate::observe::{backups_for_schedule, observe_retention, observe_schedule};
 use crate::stores::{ObjectCaches, WatchedObject, readable};
 
 /// Until archives are judged again after some were: those that there was no room for follow.
@@ -47,7 +47,7 @@ impl Controller for ScheduleController {
     }
 
     async fn reconcile(context: &ControllerContext, schedule: &EtcdBackupSchedule) -> Result<Requeue, ReconcileError> {
-        let around = around_schedule(schedule, &context.stores);
+        let around = backups_for_schedule(schedule, &context.stores);
         let mut observed = observe_schedule(schedule, &around, &context.stores);
         let mut decision = decide_schedule(&observed, now());
         // Runs first: a slot whose run could not be made must not be noted as served.
@@ -78,7 +78,7 @@ impl Controller for ScheduleController {
 
 /// Says on every schedule that no operator can lead: nobody else would, and people look there.
 pub async fn tell_leaderless(client: &Client, stores: &ObjectCaches, words: &str) {
-    let writer = ObjectWriter::new(client.clone(), &stores.namespace, LeadershipGate::of_nobody());
+    let writer = ObjectWriter::new(client.clone(), &stores.namespace, LeadershipGate::leaderless());
     for schedule in readable(&stores.schedules).iter().filter_map(|guarded| guarded.0.as_ref().ok()) {
         let current = schedule.status.clone().unwrap_or_default();
         let status = show_leaderless(schedule, words, now());

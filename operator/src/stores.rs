@@ -27,7 +27,7 @@ use crate::backup_index::BackupIndex;
 use crate::kind::{ChangeNotice, ChangedObject, ResourceKind, WatchedResource, touched_object};
 use crate::liveness::LivenessTracker;
 use crate::readiness::{CacheState, OperatorReadiness};
-use lifeboat_process::api_error::{watch_code, watch_words};
+use lifeboat_process::api_error::{describe_watch_error, watch_code};
 use lifeboat_process::watch_backoff::watch_backoff;
 
 /// Objects listed at once; bounds the memory of a first list.
@@ -265,7 +265,7 @@ async fn run_watch<K>(
                 // Nothing was visible meanwhile, so nobody was silent.
                 observers.liveness.start_anew(K::KIND, Instant::now());
                 if observers.readiness.note(K::KIND, cache_state(&error)) {
-                    tracing::warn!(kind = %K::KIND, error = watch_words(&error), "watch failed, trying again");
+                    tracing::warn!(kind = %K::KIND, error = describe_watch_error(&error), "watch failed, trying again");
                 }
             }
         }
@@ -347,7 +347,7 @@ fn slim<K: WatchedResource>(object: &mut WatchedObject<K>) {
 fn cache_state(error: &watcher::Error) -> CacheState {
     match watch_code(error) {
         Some(404) => CacheState::NotServed,
-        Some(_) | None => CacheState::Failing(watch_words(error)),
+        Some(_) | None => CacheState::Failing(describe_watch_error(error)),
     }
 }
 

@@ -85,7 +85,7 @@ pub async fn run_recover(
         ));
     }
     let mut recovery =
-        Recovery { clusters: &clusters, living: input.living, created: BTreeSet::new(), failures: Vec::new() };
+        RecoveryRun { clusters: &clusters, living: input.living, created: BTreeSet::new(), failures: Vec::new() };
     recovery.perform(&plan.steps).await;
     Ok(recovery.answer(&plan, &remarks, width))
 }
@@ -121,7 +121,7 @@ async fn input_of(
 }
 
 /// A recovery that goes on.
-struct Recovery<'c> {
+struct RecoveryRun<'c> {
     clusters: &'c TwoClusters,
     /// What lives, with what came back.
     living: ObjectsByIdentity,
@@ -129,7 +129,7 @@ struct Recovery<'c> {
     failures: Vec<(ObjectIdentity, String)>,
 }
 
-impl Recovery<'_> {
+impl RecoveryRun<'_> {
     async fn perform(&mut self, steps: &[RecoveryStep]) {
         let mut progress = ProgressPrinter::new();
         for (number, step) in steps.iter().enumerate() {

@@ -4,7 +4,7 @@ use kube::core::Status;
 use kube::runtime::watcher;
 
 /// What went wrong, in words.
-pub fn api_words(error: &kube::Error) -> String {
+pub fn describe_api_error(error: &kube::Error) -> String {
     match error {
         kube::Error::Api(status) => status_words(status),
         other => with_causes(other),
@@ -12,11 +12,11 @@ pub fn api_words(error: &kube::Error) -> String {
 }
 
 /// What went wrong with a watch, in words.
-pub fn watch_words(error: &watcher::Error) -> String {
+pub fn describe_watch_error(error: &watcher::Error) -> String {
     match error {
         watcher::Error::InitialListFailed(error)
         | watcher::Error::WatchStartFailed(error)
-        | watcher::Error::WatchFailed(error) => api_words(error),
+        | watcher::Error::WatchFailed(error) => describe_api_error(error),
         watcher::Error::WatchError(status) => status_words(status),
         watcher::Error::NoResourceVersion => error.to_string(),
     }
@@ -77,7 +77,7 @@ mod tests {
     fn a_refusal_is_told_in_the_servers_words() {
         let status = Status::failure("etcdbackups is forbidden", "Forbidden").with_code(403);
         let error = watcher::Error::InitialListFailed(kube::Error::Api(Box::new(status)));
-        assert_eq!(watch_words(&error), "etcdbackups is forbidden (HTTP 403)");
+        assert_eq!(describe_watch_error(&error), "etcdbackups is forbidden (HTTP 403)");
         assert_eq!(watch_code(&error), Some(403));
     }
 
@@ -85,7 +85,7 @@ mod tests {
     fn causes_are_told_once_each() {
         let inner = std::io::Error::other("connection refused");
         let error = kube::Error::Service(Box::new(std::io::Error::other(inner)));
-        let words = api_words(&error);
+        let words = describe_api_error(&error);
         assert_eq!(words.matches("connection refused").count(), 1, "{words}");
     }
 }

@@ -10,7 +10,7 @@ pub mod encryption;
 pub mod part_size;
 pub mod progress;
 pub mod read;
-pub mod room;
 pub mod scratch;
 pub mod spool;
+pub mod spool_space;
 pub mod transfer;

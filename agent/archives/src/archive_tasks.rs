@@ -7,15 +7,15 @@
 mod data;
 mod delete;
 mod error;
+mod handle;
 mod pin;
-mod place;
 mod remaining;
 mod verify;
 
 pub use data::{abort_uploads, is_named, remove_data};
-pub use delete::{ArchiveDeletion, delete_archive, finish_deletion, take_back};
+pub use delete::{ArchiveDeletion, delete_archive, finish_deletion, undo_expiry};
 pub use error::ArchiveTaskError;
+pub use handle::ArchiveHandle;
 pub use pin::{remove_pin, write_pin};
-pub use place::ArchiveHandle;
-pub use remaining::see_remaining;
+pub use remaining::check_remaining_archive;
 pub use verify::verify_archive;

@@ -34,7 +34,7 @@ pub use self::cluster_archives::ClusterArchives;
 pub use self::fetch::fetched_manifest;
 pub use self::fetch::{FetchError, FetchOptions, FetchTarget, prove_archive, read_identities};
 use self::file::{LocationFile, LocationFileError, StoreKeyArguments};
-pub use self::manifest_file::{leave_manifest, read_manifest_beside};
+pub use self::manifest_file::{read_manifest_beside, write_manifest_beside};
 use self::output::ArchiveOutputFormat;
 pub use self::output::{ArchiveProof, ListedArchive, ShownArchive};
 pub use self::retention::JudgedArchive;
@@ -307,7 +307,7 @@ pub async fn run_archive_command(
         ArchiveCommand::Describe { which, output } => {
             let (shelf, found) = ClusterArchives::open_one(&which, cancel).await?;
             until_closed(output::write_manifest(out, output, &found))?;
-            shelf.remark_keys(&found);
+            shelf.warn_of_unread_keys(&found);
             refuse_altered(&found)
         }
         ArchiveCommand::Verify { which, unlock, output } => {
@@ -317,7 +317,7 @@ pub async fn run_archive_command(
             let manifest = &found.manifest;
             let facts =
                 prove_archive(shelf.store.as_ref(), &shelf.data_key(manifest)?, manifest, wanted, cancel).await?;
-            shelf.remark_keys(&found);
+            shelf.warn_of_unread_keys(&found);
             until_closed(output::write_proof(out, output, &found, &facts, None))?;
             refuse_left_out(&shelf)
         }
@@ -355,7 +355,7 @@ pub async fn fetch_archive(
     let file = target.path().to_owned();
     let wanted = FetchOptions { target: Some(target), identities };
     let facts = prove_archive(shelf.store.as_ref(), &shelf.data_key(manifest)?, manifest, wanted, cancel).await?;
-    shelf.remark_keys(&found);
+    shelf.warn_of_unread_keys(&found);
     Ok(FetchedArchive { found, facts, file })
 }
 

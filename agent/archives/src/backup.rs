@@ -32,7 +32,7 @@ use lifeboat_master::host::files::{HostOptions, HostView, read_host};
 use lifeboat_master::host::fingerprint::read_fingerprints;
 use lifeboat_master::host::identity::HostId;
 use lifeboat_master::host::last_comparison::{ComparisonFinding, LastComparison};
-use lifeboat_master::node::disused::disused_words;
+use lifeboat_master::node::disused::disused_etcd_message;
 use lifeboat_snapshot::{Content, HashKv, HashKvError, Level};
 use lifeboat_storage::{ObjectKey, ObjectStore};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -52,13 +52,13 @@ use self::publisher::{BackupPublisher, WritableLocation};
 use crate::archive::encode::PackingOptions;
 use crate::archive::encryption::{AgeRecipients, parse_recipients};
 use crate::archive::progress::{TaskProgress, TaskStage};
-use crate::archive::room::RESERVE_PERCENT;
+use crate::archive::spool_space::RESERVE_PERCENT;
 use crate::archive::transfer::{
     SnapshotTransfer, StartedUpload, TransferError, TransferredSnapshot, begin_upload, run_transfer,
 };
 use crate::keyring::Keyring;
 use crate::location::mark::check_directory;
-use crate::location::ownership::{Ownership, OwnershipClaim, OwnershipError};
+use crate::location::ownership::{OwnershipChecker, OwnershipClaim, OwnershipError};
 use crate::location::{LocationError, is_conditional};
 
 /// Silence of etcd after which a stream is given up.
@@ -170,7 +170,7 @@ impl BackupRunner {
             // Proofs end early where they are cancelled, and count as far as they came.
             if bounds.cancel.is_cancelled() { Err(BackupError::Interrupted) } else { Ok(manifest) }
         };
-        upload.or_nothing(making).await
+        upload.abort_on_error(making).await
     }
 
     /// Reads etcd into the place and proves what lies there then.
@@ -226,7 +226,7 @@ impl BackupRunner {
     fn plan_transfer(
         &self,
         order: &BackupAttempt,
-        source: &SourceMember,
+        source: &BackupSourceConnection,
         recipients: Option<AgeRecipients>,
         turn: OwnedSemaphorePermit,
         deadline: Instant,
@@ -255,7 +255,7 @@ impl BackupRunner {
     ) -> Result<(), OwnershipError> {
         let WritableLocation { store, is_conditional } = location;
         let (store, cluster, me) = (store.as_ref(), self.cluster_uid.as_str(), &self.host_id);
-        let ownership = Ownership { store, cluster, me, patience: OWNER_PATIENCE, cancel };
+        let ownership = OwnershipChecker { store, cluster, me, patience: OWNER_PATIENCE, cancel };
         match ownership.check().await {
             Err(OwnershipError::Unclaimed { .. }) => {
                 // For all masters: the next backup may be another one's, before any probe.
@@ -270,7 +270,7 @@ impl BackupRunner {
     async fn prove(
         &self,
         archive: &UnpublishedArchive<'_>,
-        source: &SourceMember,
+        source: &BackupSourceConnection,
         proof: BackupProof,
         hash_kv: Option<Result<HashKv, HashKvError>>,
         bounds: BackupBounds<'_>,
@@ -294,7 +294,12 @@ impl BackupRunner {
     }
 
     /// Keeps in mind what a comparison found; one that found nothing changes nothing.
-    fn note_comparison(&self, source: &SourceMember, revision: i64, proven: &Result<BackupProof, BackupError>) {
+    fn note_comparison(
+        &self,
+        source: &BackupSourceConnection,
+        revision: i64,
+        proven: &Result<BackupProof, BackupError>,
+    ) {
         let time = Time(Timestamp::now());
         let found = match proven {
             Ok(BackupProof { level: VerificationLevel::Members, content: _, shortfall: _, agreeing }) => {
@@ -338,7 +343,7 @@ impl BackupRunner {
     }
 
     /// This node's member, as its files and the member itself describe it.
-    async fn find_source(&self) -> Result<SourceMember, BackupError> {
+    async fn find_source(&self) -> Result<BackupSourceConnection, BackupError> {
         let options = self.host.clone();
         let view = on_thread("reading this host's files", move || read_host(&options)).await?;
         let HostView { discovery, endpoint, not_after: _ } = view;
@@ -349,7 +354,7 @@ impl BackupRunner {
             let words = "its member is a learner, which does not tell who the members are: wait until it votes";
             return Err(BackupError::NoMember(words.to_owned()));
         }
-        if let Some(words) = disused_words(&client, &discovery).await {
+        if let Some(words) = disused_etcd_message(&client, &discovery).await {
             return Err(BackupError::Disused(words));
         }
         let (host, name, told) = (self.host.clone(), discovery.name.clone(), status.clone());
@@ -360,7 +365,7 @@ impl BackupRunner {
         for words in &fingerprints.unreadable {
             tracing::warn!(words, "the manifest will lack a fingerprint");
         }
-        Ok(SourceMember { endpoint, client, database, status, name, fingerprints })
+        Ok(BackupSourceConnection { endpoint, client, database, status, name, fingerprints })
     }
 }
 
@@ -383,7 +388,7 @@ enum SnapshotOrigin {
     Stream,
 }
 
-struct SourceMember {
+struct BackupSourceConnection {
     endpoint: EtcdEndpoint,
     client: MemberClient,
     /// Its database file.

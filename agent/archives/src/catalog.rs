@@ -26,11 +26,11 @@ use lifeboat_storage::{ObjectStore, StoreError};
 use tokio_util::sync::CancellationToken;
 
 use self::pass::{CatalogRun, FoundRemnants};
-pub use self::sweep::{Remnant, remnant_of, remove_marks};
+pub use self::sweep::{BackupRemnant, remnant_of, remove_marks};
 use self::sweep::{RemnantSweeper, SWEEP_LIMIT, may_sweep};
 use crate::keyring::Keyring;
 use crate::location::mark::{check_directory, read_mark};
-use crate::location::ownership::Ownership;
+use crate::location::ownership::OwnershipChecker;
 use crate::location::{LocationError, LocationOpener, is_conditional};
 use crate::report::StatusReporter;
 
@@ -136,7 +136,8 @@ impl Cataloger {
             return;
         }
         let cluster = self.cluster_uid.as_str();
-        let ownership = Ownership { store: store.as_ref(), cluster, me: &self.host_id, patience: SWEEP_LIMIT, cancel };
+        let ownership =
+            OwnershipChecker { store: store.as_ref(), cluster, me: &self.host_id, patience: SWEEP_LIMIT, cancel };
         if ownership.check().await.is_err() {
             // Said by the probe.
             return;

@@ -12,7 +12,7 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client};
 use lifeboat_crds::signing::{INSTALLATION_SECRET, SIGNING_KEY, SigningKey};
 use lifeboat_master::host::keys::{FoundKeys, HostKeys, KeyDirectory};
-use lifeboat_process::api_error::api_words;
+use lifeboat_process::api_error::describe_api_error;
 
 /// Longest wait for the API server.
 const ASK_DEADLINE: Duration = Duration::from_secs(10);
@@ -111,7 +111,7 @@ impl Keyring {
         match tokio::time::timeout(ASK_DEADLINE, secrets.get_opt(INSTALLATION_SECRET)).await {
             Ok(Ok(Some(secret))) => key_of(&secret),
             Ok(Ok(None)) => SigningKeyLookup::Missing,
-            Ok(Err(error)) => SigningKeyLookup::Unusable(api_words(&error)),
+            Ok(Err(error)) => SigningKeyLookup::Unusable(describe_api_error(&error)),
             Err(_elapsed) => SigningKeyLookup::Unusable(format!("no answer within {} s", ASK_DEADLINE.as_secs())),
         }
     }

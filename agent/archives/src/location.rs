@@ -7,7 +7,7 @@ mod credentials;
 pub mod mark;
 pub mod ownership;
 pub mod probe;
-mod spec_slips;
+mod spec_check;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -23,7 +23,7 @@ use lifeboat_crds::location::{
 };
 use lifeboat_crds::reference::{KeySelector, ObjectName};
 use lifeboat_crds::{EtcdBackup, EtcdBackupLocation, EtcdMember, NodeName, Reason, layout};
-use lifeboat_process::api_error::api_words;
+use lifeboat_process::api_error::describe_api_error;
 use lifeboat_storage::{
     Credentials, DIRECTORY_RESERVE_PERCENT, DirectoryStore, ErrorClass, ObjectLock, ObjectLockMode, ObjectStore,
     S3Config, ServerSideEncryption, StoreError,
@@ -119,7 +119,7 @@ pub fn is_conditional(location: &EtcdBackupLocation) -> bool {
 
 /// How the store of a location is reached, wherever that was read: in values that a host can keep.
 #[derive(Debug, Default)]
-pub struct StoreReach {
+pub struct StoreAccess {
     pub keys: Option<BucketKeys>,
     /// The CA that signed its certificate, PEM.
     pub ca: Option<String>,
@@ -191,7 +191,7 @@ impl LocationOpener {
     pub async fn open(&self, spec: &EtcdBackupLocationSpec) -> Result<Arc<dyn ObjectStore>, LocationError> {
         match (LocationBucket::of(spec), &spec.directory) {
             (Some(bucket), _) => {
-                let StoreReach { keys, ca, directory: _ } = self.reach(spec).await?;
+                let StoreAccess { keys, ca, directory: _ } = self.reach(spec).await?;
                 Ok(bucket.connect(keys, ca).await?)
             }
             (None, Some(directory)) => self.open_directory(directory),
@@ -200,7 +200,7 @@ impl LocationOpener {
     }
 
     /// How the store of a location is reached, in values that a host can keep.
-    pub async fn reach(&self, spec: &EtcdBackupLocationSpec) -> Result<StoreReach, LocationError> {
+    pub async fn reach(&self, spec: &EtcdBackupLocationSpec) -> Result<StoreAccess, LocationError> {
         match (LocationBucket::of(spec), &spec.directory) {
             (Some(bucket), _) => {
                 let keys = match bucket.credentials_secret_ref() {
@@ -211,11 +211,11 @@ impl LocationOpener {
                     Some(selector) => Some(self.fetch_ca(bucket, selector).await?),
                     None => None,
                 };
-                Ok(StoreReach { keys, ca, directory: None })
+                Ok(StoreAccess { keys, ca, directory: None })
             }
             (None, Some(directory)) => {
                 let root = self.directory_of(directory)?;
-                Ok(StoreReach { directory: Some(root.clone()), ..StoreReach::default() })
+                Ok(StoreAccess { directory: Some(root.clone()), ..StoreAccess::default() })
             }
             (None, None) => Err(LocationError::NotUnderstood),
         }
@@ -304,7 +304,7 @@ fn keys_of(map: &ConfigMap) -> String {
 async fn bounded<T>(what: String, question: impl Future<Output = kube::Result<T>>) -> Result<T, LocationError> {
     let words = match tokio::time::timeout(API_DEADLINE, question).await {
         Ok(Ok(answer)) => return Ok(answer),
-        Ok(Err(error)) => api_words(&error),
+        Ok(Err(error)) => describe_api_error(&error),
         Err(_elapsed) => format!("no answer within {} s", API_DEADLINE.as_secs()),
     };
     Err(LocationError::Api { what, words })

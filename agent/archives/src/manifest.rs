@@ -91,7 +91,7 @@ impl ClusterManifests<'_> {
 
     /// Fetches a manifest of this cluster that nobody altered. One without a signature, or with that of an unknown key,
     /// is another installation's and counts.
-    pub async fn fetch_believed(&self, backup: &BackupId) -> Result<FoundManifest, ManifestError> {
+    pub async fn fetch_unaltered(&self, backup: &BackupId) -> Result<FoundManifest, ManifestError> {
         let found = self.fetch(backup).await?;
         match found.signature {
             SignatureState::Valid(_) | SignatureState::Unknown(_) | SignatureState::Unsigned => {}

@@ -86,7 +86,7 @@ impl PartialFile {
         if target.symlink_metadata().is_ok() {
             return Err(PartialFileError::Exists(target.to_owned()));
         }
-        let path = part_of(target);
+        let path = partial_path(target);
         let failed = |source| PartialFileError::Write { path: path.clone(), source };
         for _ in 0..TRIES {
             // A snapshot holds every secret of the cluster.
@@ -154,7 +154,7 @@ impl PartialFile {
     ///
     /// # Errors
     /// The name is taken, or the disk fails: then it is gone.
-    pub fn place_for_now(self) -> Result<(), PartialFileError> {
+    pub fn place_unsynced(self) -> Result<(), PartialFileError> {
         self.check_own()?;
         self.give_name()
     }
@@ -214,7 +214,7 @@ impl Drop for PartialFile {
 const PART: &str = ".part";
 
 /// Where a file is in the making.
-pub fn part_of(target: &Path) -> PathBuf {
+pub fn partial_path(target: &Path) -> PathBuf {
     let mut name = target.file_name().unwrap_or_default().to_owned();
     name.push(PART);
     target.with_file_name(name)
@@ -316,11 +316,11 @@ mod tests {
             partial
         };
         assert!(matches!(whole().place(), Err(PartialFileError::Exists(_))));
-        assert!(!part_of(&target).exists());
+        assert!(!partial_path(&target).exists());
         std::fs::remove_file(&target).unwrap();
         let words = whole().place_or_keep().unwrap_err().to_string();
-        assert!(words.contains(&format!("it lies in {}", part_of(&target).display())), "{words}");
-        assert_eq!(std::fs::read(part_of(&target)).unwrap(), b"whole");
+        assert!(words.contains(&format!("it lies in {}", partial_path(&target).display())), "{words}");
+        assert_eq!(std::fs::read(partial_path(&target)).unwrap(), b"whole");
         assert_eq!(std::fs::read(&target).unwrap(), b"another");
     }
 

@@ -9,7 +9,7 @@ use kube::core::NamespaceResourceScope;
 use kube::{Api, Client, Resource};
 use lifeboat_crds::identifier::agent_field_manager;
 use lifeboat_crds::{API_VERSION, Execution, NodeName};
-use lifeboat_process::api_error::api_words;
+use lifeboat_process::api_error::describe_api_error;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -49,7 +49,7 @@ impl StatusReporter {
     }
 
     /// The same, as another manager: what is applied by one is not taken away by what the other applies.
-    pub fn as_another(&self, name: &str) -> Self {
+    pub fn with_manager(&self, name: &str) -> Self {
         // Names of nodes have no slash, so this is no other node's.
         Self { manager: agent_field_manager(&NodeName(format!("{}/{name}", self.node))), ..self.clone() }
     }
@@ -116,8 +116,8 @@ fn outcome(error: &kube::Error) -> Result<ReportOutcome, ReportError> {
         kube::Error::Api(status) if status.code == 409 && status.message.to_ascii_lowercase().contains("uid") => {
             Ok(ReportOutcome::Gone)
         }
-        kube::Error::Api(status) if status.code == 422 => Ok(ReportOutcome::NotOurs(api_words(error))),
-        error => Err(ReportError(api_words(error))),
+        kube::Error::Api(status) if status.code == 422 => Ok(ReportOutcome::NotOurs(describe_api_error(error))),
+        error => Err(ReportError(describe_api_error(error))),
     }
 }
 

@@ -90,7 +90,7 @@ impl MemberClient {
             }
         }
         if let (Ok(client), EtcdAccess::Denied(error)) = (&mut first, access) {
-            client.denied = Some(client.name_users(error));
+            client.denied = Some(client.with_user_names(error));
         }
         first
     }
@@ -171,11 +171,11 @@ impl MemberClient {
 
     /// The outcome behind an error of the client library.
     pub(super) fn explain(&self, error: &etcd_client::Error) -> EtcdError {
-        self.name_users(EtcdError::from_client(self.url(), error))
+        self.with_user_names(EtcdError::from_client(self.url(), error))
     }
 
     /// Names in a refusal whom etcd took this master for.
-    pub(super) fn name_users(&self, error: EtcdError) -> EtcdError {
+    pub(super) fn with_user_names(&self, error: EtcdError) -> EtcdError {
         match error {
             EtcdError::Denied { url, words, users: _ } => EtcdError::Denied { url, words, users: self.users.clone() },
             error => error,

@@ -9,11 +9,11 @@ use std::time::Duration;
 
 use etcd_client::{AlarmAction, AlarmMember, AlarmOptions, AlarmType, CompactionOptions, Error};
 
-use lifeboat_decisions::restore::near_quota_words;
+use lifeboat_decisions::restore::near_quota_warning;
 
 use super::client::MemberClient;
 use super::error::EtcdError;
-use super::status::{ClusterMember, EtcdAlarm, EtcdMemberId, MemberStatus, fetch_member};
+use super::status::{EtcdAlarm, EtcdMemberId, Member, MemberStatus, fetch_member};
 
 /// etcd's own where none is set (server/storage/quota.go, DefaultQuotaBytes).
 const DEFAULT_QUOTA: i64 = 2 << 30;
@@ -52,17 +52,17 @@ impl ReclaimedSpace {
 /// Whether a member's database is so near its quota that an alarm taken back would soon be raised again. `told` is the
 /// quota as etcd's arguments set it; etcd itself tells from 3.6 on.
 pub fn is_full(status: &MemberStatus, told: Option<i64>) -> bool {
-    is_near(status.db_size, status.quota.or(told))
+    is_near_quota(status.db_size, status.quota.or(told))
 }
 
 /// Whether a database of this size is so near this quota.
-pub fn is_near(size: u64, quota: Option<i64>) -> bool {
-    warn_near(size, quota).is_some()
+pub fn is_near_quota(size: u64, quota: Option<i64>) -> bool {
+    quota_warning(size, quota).is_some()
 }
 
 /// What is to be known before a database of this size is restored; nothing where it is far from this quota.
-pub fn warn_near(size: u64, quota: Option<i64>) -> Option<String> {
-    near_quota_words(size, quota_in_force(quota)?)
+pub fn quota_warning(size: u64, quota: Option<i64>) -> Option<String> {
+    near_quota_warning(size, quota_in_force(quota)?)
 }
 
 /// The quota that etcd keeps to, bytes. A negative one is none: there is nothing to make room below.
@@ -72,7 +72,7 @@ pub fn quota_in_force(quota: Option<i64>) -> Option<u64> {
 
 /// Whether an alarm of a restored cluster is to be taken back. Its members have other ids than those of the snapshot:
 /// CORRUPT about one of them was raised since, and is for people to look into.
-pub fn is_brought(alarm: &EtcdAlarm, members: &[ClusterMember]) -> bool {
+pub fn is_inherited_alarm(alarm: &EtcdAlarm, members: &[Member]) -> bool {
     let is_of_today = members.iter().any(|member| member.id == alarm.member_id);
     match alarm.kind.as_str() {
         "NOSPACE" => true,
@@ -83,7 +83,7 @@ pub fn is_brought(alarm: &EtcdAlarm, members: &[ClusterMember]) -> bool {
 
 /// Takes back every alarm that a restored member has from its snapshot, and makes room in its database where that is
 /// near its quota. To be done once in each life of an etcd: while it is defragmented it answers nobody.
-pub async fn make_room(client: &MemberClient, told: Option<i64>) -> Result<ReclaimedSpace, EtcdError> {
+pub async fn reclaim_space(client: &MemberClient, told: Option<i64>) -> Result<ReclaimedSpace, EtcdError> {
     let status = fetch_member(client).await?;
     // First: until then it refuses to compact as well (server/etcdserver/apply, applierV3Corrupt).
     let corrupt = disarm(client, AlarmType::Corrupt, &status.members).await?;
@@ -116,12 +116,12 @@ async fn patiently<T>(client: &MemberClient, call: impl Future<Output = T>) -> R
 }
 
 /// Takes back the alarms of a kind that the snapshot brought; how many.
-async fn disarm(client: &MemberClient, kind: AlarmType, members: &[ClusterMember]) -> Result<u64, EtcdError> {
+async fn disarm(client: &MemberClient, kind: AlarmType, members: &[Member]) -> Result<u64, EtcdError> {
     let listed = client.bounded(client.inner().alarm(AlarmAction::Get, AlarmType::None, None)).await?;
     let is_meant = |found: &&AlarmMember| {
         let alarm =
             EtcdAlarm { member_id: EtcdMemberId(found.member_id()), kind: found.alarm().as_str_name().to_owned() };
-        found.alarm() == kind && is_brought(&alarm, members)
+        found.alarm() == kind && is_inherited_alarm(&alarm, members)
     };
     let mut taken = 0;
     for alarm in listed.alarms().iter().filter(is_meant) {
@@ -144,9 +144,9 @@ mod tests {
     #[test]
     fn without_a_quota_there_is_nothing_to_be_near_to() {
         let gib = |count: u64| count << 30;
-        assert!(is_near(gib(2), None) && !is_near(gib(1), None));
-        assert!(!is_near(gib(100), Some(-1)));
-        assert!(is_near(gib(7), Some(8 << 30)) && !is_near(gib(6), Some(8 << 30)));
+        assert!(is_near_quota(gib(2), None) && !is_near_quota(gib(1), None));
+        assert!(!is_near_quota(gib(100), Some(-1)));
+        assert!(is_near_quota(gib(7), Some(8 << 30)) && !is_near_quota(gib(6), Some(8 << 30)));
     }
 
     #[tokio::test]
@@ -158,7 +158,7 @@ mod tests {
             server.wait_for("alarm", |status| !status.alarms.is_empty()).await;
             server.restore_own_snapshot().await;
             assert!(!server.fill(1, 1_000).await, "{line}: the snapshot brought no alarm along");
-            let room = make_room(&server.client().await, Some(QUOTA)).await.unwrap();
+            let room = reclaim_space(&server.client().await, Some(QUOTA)).await.unwrap();
             // That of the snapshot, and perhaps one that the write has raised.
             assert!(room.nospace > 0, "{line}: {room:?}");
             assert_eq!(
@@ -169,7 +169,7 @@ mod tests {
             for _ in 0..20 {
                 assert!(server.fill(1, 200_000).await, "{line}: the alarm was raised again");
             }
-            let again = make_room(&server.client().await, Some(QUOTA)).await.unwrap();
+            let again = reclaim_space(&server.client().await, Some(QUOTA)).await.unwrap();
             assert_eq!(again, ReclaimedSpace::default(), "{line}");
         }
     }
@@ -178,7 +178,7 @@ mod tests {
     async fn an_etcd_without_a_quota_is_not_defragmented() {
         for line in LINES {
             let server = RealEtcd::start(line, &["--quota-backend-bytes=-1"]).await;
-            let room = make_room(&server.client().await, Some(-1)).await.unwrap();
+            let room = reclaim_space(&server.client().await, Some(-1)).await.unwrap();
             assert!(!room.is_defragmented, "{line}: {room:?}");
             assert!(server.status().await.quota.is_none_or(|quota| quota < 0), "{line}");
         }
@@ -189,7 +189,7 @@ mod tests {
         let server = RealEtcd::start("3.5", &["--quota-backend-bytes", &QUOTA.to_string()]).await;
         assert!(!server.fill(200, 200_000).await);
         server.wait_for("alarm", |status| !status.alarms.is_empty()).await;
-        let room = make_room(&server.client().await, Some(QUOTA)).await.unwrap();
+        let room = reclaim_space(&server.client().await, Some(QUOTA)).await.unwrap();
         assert!(room.is_full && room.words().contains("--quota-backend-bytes"), "{room:?}");
     }
 
@@ -207,11 +207,11 @@ mod tests {
             let status = server.wait_for("alarms", |status| status.alarms.len() == 3).await;
             assert_eq!(status.own_alarms().collect::<Vec<_>>(), ["CORRUPT"], "{line}: {status:?}");
             assert!(!server.fill(1, 1_000).await, "{line}: it takes writes all the same");
-            let room = make_room(&server.client().await, None).await.unwrap();
+            let room = reclaim_space(&server.client().await, None).await.unwrap();
             assert_eq!(room, ReclaimedSpace { corrupt: 2, nospace: 1, ..ReclaimedSpace::default() }, "{line}");
             assert!(server.fill(1, 1_000).await, "{line}: an alarm is left");
             server.raise(AlarmType::Corrupt, status.member_id).await;
-            assert_eq!(make_room(&server.client().await, None).await.unwrap(), ReclaimedSpace::default(), "{line}");
+            assert_eq!(reclaim_space(&server.client().await, None).await.unwrap(), ReclaimedSpace::default(), "{line}");
             assert_eq!(server.status().await.alarms.len(), 1, "{line}: the new cluster's own alarm");
         }
     }

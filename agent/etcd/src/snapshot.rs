@@ -86,7 +86,7 @@ pub async fn open_snapshot(client: &MemberClient, request: SnapshotRequest) -> R
         Some((message, streaming))
     });
     let begun = SnapshotStream::begin(url, request, messages.boxed()).await;
-    let stream = begun.map_err(|error| client.name_users(error))?;
+    let stream = begun.map_err(|error| client.with_user_names(error))?;
     Ok(SnapshotStream { connection, ..stream })
 }
 

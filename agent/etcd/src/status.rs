@@ -8,9 +8,9 @@ use lifeboat_crds::restore::ListedMember;
 use super::client::MemberClient;
 use super::error::EtcdError;
 
-/// A member of the cluster, as the answering one lists it.
+/// An entry of etcd's member list. Documents and JSON output have types of their own, so that their formats stay fixed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ClusterMember {
+pub struct Member {
     pub id: EtcdMemberId,
     /// Its name; empty until it started once.
     pub name: String,
@@ -21,7 +21,7 @@ pub struct ClusterMember {
     pub is_learner: bool,
 }
 
-impl ClusterMember {
+impl Member {
     /// As plans list it.
     pub fn listed(&self) -> ListedMember {
         ListedMember { name: self.name.clone(), peer_urls: self.peer_urls.clone(), is_learner: self.is_learner }
@@ -78,7 +78,7 @@ pub struct MemberStatus {
     /// What it complains about besides alarms and the missing leader.
     pub errors: Vec<String>,
     /// Members of the cluster, as it knows them; none where a learner is asked, which does not tell.
-    pub members: Vec<ClusterMember>,
+    pub members: Vec<Member>,
 }
 
 impl MemberStatus {
@@ -93,7 +93,7 @@ impl MemberStatus {
     }
 
     /// Its own entry in the list of members.
-    pub fn own(&self) -> Option<&ClusterMember> {
+    pub fn own(&self) -> Option<&Member> {
         self.members.iter().find(|member| member.id == self.member_id)
     }
 
@@ -120,7 +120,7 @@ pub async fn fetch_member(client: &MemberClient) -> Result<MemberStatus, EtcdErr
         return Err(EtcdError::Refused { url: client.url().to_owned(), words: "its status has no header".into() });
     };
     let (alarms, errors) = split_errors(status.errors());
-    let members = listed.iter().flat_map(|listed| listed.members()).map(|member| ClusterMember {
+    let members = listed.iter().flat_map(|listed| listed.members()).map(|member| Member {
         id: EtcdMemberId(member.id()),
         name: member.name().to_owned(),
         peer_urls: member.peer_urls().to_vec(),

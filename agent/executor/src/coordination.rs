@@ -12,7 +12,7 @@ use futures::stream;
 use jiff::Timestamp;
 use lifeboat_crds::NodeName;
 use lifeboat_crds::document::{DocumentError, Envelope, exact_digest};
-use lifeboat_crds::mac::{MacError, Placed, RestoreKey, Subject, open, open_decision, seal};
+use lifeboat_crds::mac::{MacDocument, MacError, MacSubject, RestoreKey, open, open_decision, seal};
 use lifeboat_crds::mark::{
     Claim, Decision, Mark, MarkStep, NodeOutcome, Outcome, Reason, Verdict, decision_key, mark_key, marks_prefix,
     order_key, outcome_key,
@@ -80,8 +80,8 @@ struct MarkWithMessage {
     message: Option<String>,
 }
 
-impl Placed for MarkWithMessage {
-    fn fits(&self, subject: &Subject<'_>) -> bool {
+impl MacDocument for MarkWithMessage {
+    fn fits(&self, subject: &MacSubject<'_>) -> bool {
         self.mark.fits(subject)
     }
 }
@@ -151,7 +151,7 @@ impl CoordinationStore {
         for (seat, step, bytes) in marks {
             let Some(member) = self.order.members.get(seat) else { continue };
             let node = member.node_name.clone();
-            let subject = Subject::mark(&self.order.cluster, &self.order.restore_id, &self.digest, &node, step);
+            let subject = MacSubject::mark(&self.order.cluster, &self.order.restore_id, &self.digest, &node, step);
             match self.open::<MarkWithMessage>(&subject, &bytes) {
                 Ok(MarkWithMessage { mark: Mark { claim, counter, .. }, message }) => {
                     given_up.take(&node, claim, message);
@@ -187,7 +187,7 @@ impl CoordinationStore {
             counter,
         };
         let mark = MarkWithMessage { mark, message: words.map(|words| words.chars().take(LONGEST_WORDS).collect()) };
-        let subject = Subject::mark(&self.order.cluster, &self.order.restore_id, &self.digest, &self.node, step);
+        let subject = MacSubject::mark(&self.order.cluster, &self.order.restore_id, &self.digest, &self.node, step);
         let key = mark_key(&self.order.coordination, &self.order.restore_id, &self.node, step);
         self.write(&key, seal(&self.key, &subject, &mark)?, PutMode::Overwrite).await
     }
@@ -210,7 +210,7 @@ impl CoordinationStore {
             reason,
             message,
         };
-        let subject = Subject::decision(&self.order.cluster, &self.order.restore_id, &self.digest, &self.node);
+        let subject = MacSubject::decision(&self.order.cluster, &self.order.restore_id, &self.digest, &self.node);
         let key = decision_key(&self.order.coordination, &self.order.restore_id);
         match self.write(&key, seal(&self.key, &subject, &decision)?, PutMode::CreateNew).await {
             // Somebody was first, or this node was and did not hear of it.
@@ -224,7 +224,7 @@ impl CoordinationStore {
     /// # Errors
     /// It may be written or not.
     pub async fn publish_outcome(&self, outcome: &NodeOutcome) -> Result<(), CoordinationError> {
-        let subject = Subject::outcome(&self.order.cluster, &self.order.restore_id, &self.digest, &self.node);
+        let subject = MacSubject::outcome(&self.order.cluster, &self.order.restore_id, &self.digest, &self.node);
         let key = outcome_key(&self.order.coordination, &self.order.restore_id, &self.node);
         self.write(&key, seal(&self.key, &subject, outcome)?, PutMode::Overwrite).await
     }
@@ -310,9 +310,9 @@ impl CoordinationStore {
         if digest.is_ok_and(|digest| digest == self.digest.as_str()) { OrderSeen::Sealed } else { OrderSeen::Other }
     }
 
-    fn open<T>(&self, subject: &Subject<'_>, bytes: &[u8]) -> Result<T, MacError>
+    fn open<T>(&self, subject: &MacSubject<'_>, bytes: &[u8]) -> Result<T, MacError>
     where
-        T: serde::de::DeserializeOwned + Placed,
+        T: serde::de::DeserializeOwned + MacDocument,
     {
         open(&self.key, subject, Envelope::<Value>::from_bytes(bytes)?)
     }

@@ -185,7 +185,7 @@ pub fn find_restores(lifeboat: &Path) -> Result<Vec<(RestoreId, RestoreDirectory
 /// This host's turn to seal, until it is dropped: an agent that follows the object, one that ordered it and a command
 /// may find the same order in the same moment, and each would make the same directory. Held for the time of a few
 /// writes.
-pub(crate) fn take_turn(lifeboat: &Path) -> Result<File, RestoreDirectoryError> {
+pub(crate) fn lock_for_sealing(lifeboat: &Path) -> Result<File, RestoreDirectoryError> {
     // etcd's data directory: nothing else locks it. Made as it would be where the order is sealed.
     let above = lifeboat.parent().unwrap_or(lifeboat);
     let made = DirBuilder::new().recursive(true).mode(0o700).create(above);

@@ -12,7 +12,7 @@ use lifeboat_protocol::observed::MemberMarks;
 use lifeboat_protocol::start::{SealRefusal, SealSeen, SealStep, SlotState, decide_seal};
 use lifeboat_storage::ObjectStore;
 
-use crate::directory::{RestoreDirectory, RestoreDirectoryError, find_restores, seal_order, take_turn};
+use crate::directory::{RestoreDirectory, RestoreDirectoryError, find_restores, lock_for_sealing, seal_order};
 use crate::journal::{JournalFileError, read_journal};
 use crate::slots::{KnownRestoreKeys, ProvenSlot, SlotError, SlotReader};
 
@@ -126,7 +126,7 @@ pub fn seal_offered(lifeboat: &Path, offer: &JoinableOrder, volume: &NodeData) -
     let NodeData { node, placed_cluster, peers, rejoins } = volume;
     let JoinableOrder { proven, key } = offer;
     let id = proven.slot.restore_id.clone();
-    let _turn = take_turn(lifeboat)?;
+    let _turn = lock_for_sealing(lifeboat)?;
     let here = find_restores(lifeboat)?;
     let known_ids: Vec<RestoreId> = here.iter().map(|(id, _)| id.clone()).collect();
     let mut is_busy = false;

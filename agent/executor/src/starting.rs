@@ -13,7 +13,9 @@ use lifeboat_crds::mac::{MacError, RestoreKey};
 use lifeboat_crds::mark::{Reason, Verdict, order_key, slot_key};
 use lifeboat_crds::order::{ActiveSlot, Order, OrderDigest, ReceivedOrder, RestoreId};
 use lifeboat_crds::signing::{KnownKeys, SigningKey};
-use lifeboat_protocol::start::{OrderThere, PlanApproval, SlotState, StartRefusal, StartSeen, StartStep, decide_start};
+use lifeboat_protocol::start::{
+    PlanApproval, SlotState, StartRefusal, StartSeen, StartStep, StoredOrderState, decide_start,
+};
 use lifeboat_storage::{ErrorClass, ObjectKey, ObjectStore, PutMode, StoreError};
 use serde_json::Value;
 
@@ -84,13 +86,13 @@ pub async fn start_restore(
             id: &order.restore_id,
             approved: &approved,
             order: match (&there, &there_approved) {
-                (None, _) => OrderThere::None,
+                (None, _) => StoredOrderState::None,
                 (Some(Some(received)), Some(approved))
                     if received.is_authored(Some(&received.digest).filter(|digest| trust.believes(digest))) =>
                 {
-                    OrderThere::Authentic { digest: &received.digest, approved }
+                    StoredOrderState::Authentic { digest: &received.digest, approved }
                 }
-                (Some(_), _) => OrderThere::Forged,
+                (Some(_), _) => StoredOrderState::Forged,
             },
             slots: &slots.iter().map(|slot| slot.without(&gone(slot, order, &here))).collect::<Vec<_>>(),
             already_ran: here.contains(&order.restore_id) || has_run(&slots, order),

@@ -5,11 +5,11 @@
 pub mod command_result;
 pub mod directories;
 pub mod error;
+pub mod exclusive_access;
 pub mod identity;
 pub mod layout;
 pub mod member_run;
 pub mod new_data;
 pub mod released_run;
 pub mod shared_history;
-pub mod standstill;
 pub mod stored_object;

@@ -19,7 +19,7 @@ use lifeboat_storage::ENVIRONMENT;
 
 use self::flags::HostArguments;
 use crate::control_plane::pods::StaticPodFiles;
-use crate::data_volume::layout::{EtcdDirectories, OwnMember, database_in};
+use crate::data_volume::layout::{EtcdDirectories, MemberAddress, database_in};
 use crate::host::discovery::{EtcdDiscovery, Platform};
 use crate::host::endpoint::{address_of, host_and_port};
 use crate::host::files::{HostOptions, HostRoot, HostView, read_host};
@@ -65,8 +65,8 @@ impl NodeArguments {
         Self { host, state_dir, tools_dir }
     }
 
-    pub fn program_elsewhere(&self) -> Option<&Path> {
-        self.host.program_elsewhere()
+    pub fn host_program(&self) -> Option<&Path> {
+        self.host.host_program()
     }
 
     pub fn kublr_services(&self) -> &str {
@@ -176,7 +176,7 @@ impl LocalMaster {
     }
 
     /// Whether etcd's pod here looks for control files.
-    pub fn is_obeyed(&self) -> bool {
+    pub fn reads_control_files(&self) -> bool {
         self.discovery().platform == Platform::Kublr || self.discovery().is_supervised
     }
 
@@ -227,7 +227,7 @@ pub fn directories_of(root: &HostRoot, found: &EtcdDiscovery) -> Result<EtcdDire
         volume: seen(volume),
         data_dir: seen(data_dir),
         wal_dir: found.wal_dir.as_ref().map(seen),
-        own: OwnMember { name: name.clone(), peer_urls: found.peer_urls.clone() },
+        own: MemberAddress { name: name.clone(), peer_urls: found.peer_urls.clone() },
     })
 }
 

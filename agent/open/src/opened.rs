@@ -10,9 +10,9 @@ use std::time::{Duration, Instant, SystemTime};
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
 use lifeboat_etcd::client::{EtcdEndpoint, MemberClient};
-use lifeboat_etcd::quota::make_room;
+use lifeboat_etcd::quota::reclaim_space;
 use lifeboat_master::data_volume::layout::PRIVATE;
-use lifeboat_master::host::child::with_parent;
+use lifeboat_master::host::child::child_command;
 use lifeboat_master::host::crashsafe::{FileWriteError, remove_file, replace_file};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
@@ -94,7 +94,7 @@ pub fn check_network() -> Result<(), OpenError> {
 
 /// Why it was closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Closed {
+pub enum CloseReason {
     /// Somebody asked for it.
     Asked,
     /// Its time was over.
@@ -162,14 +162,14 @@ impl OpenedBackup {
     }
 
     /// Lets readers in until it is closed.
-    pub async fn serve(mut self, stop: &CancellationToken) -> Result<Closed, OpenError> {
+    pub async fn serve(mut self, stop: &CancellationToken) -> Result<CloseReason, OpenError> {
         let expiry = tokio::time::sleep_until(self.closes.into());
         tokio::pin!(expiry);
         let mut look = tokio::time::interval(LOOK_AGAIN * 10);
         loop {
             tokio::select! {
-                () = stop.cancelled() => return Ok(Closed::Asked),
-                () = &mut expiry => return Ok(Closed::Expired),
+                () = stop.cancelled() => return Ok(CloseReason::Asked),
+                () = &mut expiry => return Ok(CloseReason::Expired),
                 _ = look.tick() => if let Some(words) = self.servers.end() {
                     return Err(OpenError::Ended(words));
                 },
@@ -229,7 +229,7 @@ fn write_files(
 /// Makes etcd's data of the snapshot, which then goes.
 async fn unpack(tool: &Path, place: &Path) -> Result<(), OpenError> {
     let snapshot = place.join(SNAPSHOT);
-    let mut command = with_parent(tool);
+    let mut command = child_command(tool);
     // The snapshot is proven; what was made of a copy of etcd's file has no SHA-256 of etcd's own.
     command.args(["snapshot", "restore", "--skip-hash-check"]).arg(&snapshot).arg("--data-dir").arg(data_of(place));
     command.env_clear().env("ETCDCTL_API", "3");
@@ -273,7 +273,7 @@ impl CopyStart {
         // Alarms that the cluster had then would keep the API server from starting.
         let is_open = async || {
             let client = MemberClient::connect(&endpoint).await.map_err(|error| error.to_string())?;
-            make_room(&client, i64::try_from(self.quota).ok()).await.map_err(|error| error.to_string())
+            reclaim_space(&client, i64::try_from(self.quota).ok()).await.map_err(|error| error.to_string())
         };
         self.await_server("etcd", &mut etcd, is_open).await?;
         let mut api_server = self.start_api_server()?;

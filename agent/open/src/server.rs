@@ -5,7 +5,7 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 
-use lifeboat_master::host::child::with_parent;
+use lifeboat_master::host::child::child_command;
 
 /// Bytes at the end of a log that are looked through for why a server ended.
 const LOG_TAIL: i64 = 64 << 10;
@@ -29,7 +29,7 @@ impl CopyServer {
         arguments: &mut dyn FnMut(&mut Command),
     ) -> io::Result<Self> {
         let output = File::create(&log)?;
-        let mut command = with_parent(program);
+        let mut command = child_command(program);
         arguments(&mut command);
         command.env_clear().stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output);
         let child = command.spawn()?;

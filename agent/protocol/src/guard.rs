@@ -12,7 +12,7 @@ use lifeboat_crds::order::EtcdClusterId;
 
 use crate::ledger::{Ledger, Phase};
 
-/// Other names of the same, for callers that use them.
+// The names of release 0.1.0.
 #[doc(hidden)]
 pub use self::{BootVerdict as Boot, GuardVerdict as Guard};
 

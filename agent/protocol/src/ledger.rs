@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lifeboat_crds::journal::{Down, Entry, Inodes, Journal, Record, Source};
+use lifeboat_crds::journal::{DecisionSource, Entry, Inodes, Journal, Record, StoppedProgram};
 use lifeboat_crds::mark::{Outcome, Reason, ServedFacts, Verdict};
 
 use crate::terms::Terms;
@@ -25,13 +25,13 @@ pub struct Ledger {
     pub attempted: Attempts,
     /// This node gave up by itself.
     pub left: Option<Reason>,
-    pub learned: Option<(Verdict, Source)>,
+    pub learned: Option<(Verdict, DecisionSource)>,
     /// It is being carried out; nothing replaces it any more.
     pub obeys: bool,
     /// When the old data was in place and the kubelet had every manifest again, in elapsed time.
     pub given_back_at: Option<Duration>,
     /// What did not run on it in time.
-    pub left_down: Option<Down>,
+    pub left_down: Option<StoppedProgram>,
     /// Handed to a human.
     pub surrendered: bool,
     pub release_granted: bool,

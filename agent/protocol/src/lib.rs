@@ -7,31 +7,31 @@
 //! them.
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
-mod bare;
+mod after_end;
 mod barrier;
-mod decided;
-mod doubt;
-mod early;
 pub mod file;
+mod fully_running;
+mod fully_stopped;
+mod give_up;
 pub mod guard;
-pub mod hand;
+mod in_doubt;
+mod learn_decision;
 pub mod ledger;
+pub mod manual_decision;
 mod marks;
 pub mod member;
 pub mod next;
 pub mod observed;
-mod over;
 mod prepare;
 mod quiesce;
-mod quiet;
 mod release;
+mod roll_back;
 pub mod seat;
 mod serve;
 mod stage;
 pub mod start;
 pub mod terms;
-mod undo;
-mod whole;
+mod without_data;
 
 use std::time::Duration;
 
@@ -40,6 +40,8 @@ use lifeboat_crds::mark::Verdict;
 use crate::next::DataSide;
 
 pub use ledger::{Ledger, Phase};
+#[doc(hidden)]
+pub use manual_decision as hand;
 #[doc(hidden)]
 pub use next::{Decision, Next, Wait};
 pub use next::{Effect, NextStep, StepDecision, WaitReason};
@@ -51,7 +53,7 @@ pub use terms::Terms;
 pub const KEEP_TIME_EVERY: Duration = Duration::from_secs(10);
 
 pub fn decide(seen: &Observed<'_>) -> StepDecision {
-    let seen = &bare::without_old(*seen);
+    let seen = &without_data::without_old(*seen);
     let next = if contradicts(seen) { NextStep::Wait(WaitReason::Contradiction) } else { step(seen) };
     StepDecision { next, mark: marks::due(seen) }
 }
@@ -64,10 +66,12 @@ pub fn decide(seen: &Observed<'_>) -> StepDecision {
 pub fn is_time_due(seen: &Observed<'_>) -> bool {
     let runs = match seen.journal.phase() {
         Phase::Staging | Phase::Gathering | Phase::Stopping | Phase::Exchanging | Phase::Serving | Phase::InDoubt => {
-            !early::is_late(seen)
+            !give_up::is_late(seen)
         }
-        Phase::Leaving | Phase::Obeying(Verdict::Rollback) => whole::is_waited_for(seen, undo::RUNS_WITHIN),
-        Phase::Obeying(Verdict::Commit) => whole::is_waited_for(seen, release::RUNS_WITHIN),
+        Phase::Leaving | Phase::Obeying(Verdict::Rollback) => {
+            fully_running::is_waited_for(seen, roll_back::RUNS_WITHIN)
+        }
+        Phase::Obeying(Verdict::Commit) => fully_running::is_waited_for(seen, release::RUNS_WITHIN),
         Phase::Over(_) => false,
     };
     runs && seen.elapsed.saturating_sub(seen.journal.elapsed) >= KEEP_TIME_EVERY
@@ -75,19 +79,19 @@ pub fn is_time_due(seen: &Observed<'_>) -> bool {
 
 fn step(seen: &Observed<'_>) -> NextStep {
     match seen.journal.phase() {
-        Phase::Staging => early::leave_or(seen, stage::stage),
-        Phase::Gathering => early::leave_or(seen, stage::gather),
-        Phase::Stopping => early::leave_or(seen, quiesce::stop),
-        Phase::Exchanging => early::leave_or(seen, prepare::exchange),
-        Phase::Serving => early::leave_or(seen, serve::serve),
-        Phase::InDoubt => doubt::await_decision(seen),
+        Phase::Staging => give_up::leave_or(seen, stage::stage),
+        Phase::Gathering => give_up::leave_or(seen, stage::gather),
+        Phase::Stopping => give_up::leave_or(seen, quiesce::stop),
+        Phase::Exchanging => give_up::leave_or(seen, prepare::exchange),
+        Phase::Serving => give_up::leave_or(seen, serve::serve),
+        Phase::InDoubt => in_doubt::await_decision(seen),
         // One that was never Verified need not ask: no Commit can exist.
         Phase::Obeying(verdict) if seen.journal.in_doubt && !seen.journal.obeys => {
-            doubt::safety(seen).unwrap_or_else(|| decided::confirm(seen, verdict))
+            in_doubt::safety(seen).unwrap_or_else(|| learn_decision::confirm(seen, verdict))
         }
-        Phase::Leaving | Phase::Obeying(Verdict::Rollback) => undo::put_back(seen),
+        Phase::Leaving | Phase::Obeying(Verdict::Rollback) => roll_back::put_back(seen),
         Phase::Obeying(Verdict::Commit) => release::release(seen),
-        Phase::Over(outcome) => over::finish(seen, outcome),
+        Phase::Over(outcome) => after_end::finish(seen, outcome),
     }
 }
 

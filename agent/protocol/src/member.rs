@@ -1,4 +1,4 @@
-//! The second machine: one member re-initialised from the quorum (etcd-facts.md, One member). Pure.
+//! The second machine: one member re-initialised from the quorum (docs/restore-protocol.md). Pure.
 //!
 //! The others keep serving throughout. Until the member is removed its old data can be started again; from the moment
 //! it may have been removed, only forward: that data belongs to a member that is no more. And data that a new member
@@ -19,15 +19,17 @@ pub use ledger::MemberLedger;
 pub use next::{MemberEffect, MemberNext, MemberWait, QuorumRefusal};
 use preflight::may_spare;
 pub use preflight::{has_quorum, may_leave};
+pub use seen::{
+    ClusterSeen, MemberDirectoryState, MemberEtcd, MemberHost, MemberLock, MemberSeen, OwnEntry, PeerHealth,
+};
 #[doc(hidden)]
-pub use seen::Lock;
-pub use seen::{ClusterSeen, MemberEtcd, MemberHost, MemberLock, MemberSeen, OtherMember, OwnEntry, PlacedMember};
+pub use seen::{Lock, OtherMember, PlacedMember};
 
-/// etcd members that were just stopped may still have messages on their way (etcd-facts.md).
+/// etcd members that were just stopped may still have messages on their way.
 pub const AFTER_STOP: Duration = Duration::from_secs(5);
 
 /// How long a new member may take to follow the leader, or to hold what the others hold, before the lock is given back
-/// and somebody is called. A gigabyte takes seconds (etcd-facts.md).
+/// and somebody is called. A gigabyte takes seconds.
 pub const CATCH_UP: Duration = Duration::from_secs(30 * 60);
 
 pub fn decide_member(seen: &MemberSeen<'_>) -> MemberNext {
@@ -99,7 +101,7 @@ fn give_up(seen: &MemberSeen<'_>, stopping: bool) -> MemberNext {
         (MemberEtcd::Stopped, _) if stopping && is_unusable && seen.cancel => end(Outcome::RolledBack),
         (MemberEtcd::Stopped, _) if stopping && is_unusable => MemberNext::Wait(MemberWait::OldUnusable),
         // The member was not removed: its data is still its own.
-        (MemberEtcd::Stopped, PlacedMember::Of(_) | PlacedMember::Unreadable) if stopping => {
+        (MemberEtcd::Stopped, MemberDirectoryState::Of(_) | MemberDirectoryState::Unreadable) if stopping => {
             MemberNext::Carry(MemberEffect::StartOld)
         }
         (MemberEtcd::Stopped | MemberEtcd::Runs, _) => end(Outcome::RolledBack),
@@ -132,7 +134,7 @@ fn rejoin(seen: &MemberSeen<'_>, old: Option<EtcdMemberId>, started: Option<Etcd
 
 /// Whether this member has run, and its data is gone: it must become another member, not the same one without memory.
 fn has_forgotten(host: MemberHost, id: EtcdMemberId, started: Option<EtcdMemberId>) -> bool {
-    started == Some(id) && host.placed == PlacedMember::Nothing && host.etcd == MemberEtcd::Stopped
+    started == Some(id) && host.placed == MemberDirectoryState::Nothing && host.etcd == MemberEtcd::Stopped
 }
 
 /// What stands against a change of membership now: the lock and the health of the others are asked again before each.
@@ -155,16 +157,16 @@ fn change_stopped(seen: &MemberSeen<'_>, health: Result<(), QuorumRefusal>) -> O
 /// What is still to be done for etcd to run as the new member; `None` when it does.
 fn start(host: MemberHost, id: EtcdMemberId, started: Option<EtcdMemberId>) -> Option<MemberNext> {
     let MemberHost { etcd, placed, manifest_joins, snapshot: _, hash_equal: _ } = host;
-    let is_its_own = placed == PlacedMember::Of(id);
+    let is_its_own = placed == MemberDirectoryState::Of(id);
     match (placed, etcd) {
-        (PlacedMember::Unreadable, MemberEtcd::Stopped) if started == Some(id) => {
+        (MemberDirectoryState::Unreadable, MemberEtcd::Stopped) if started == Some(id) => {
             Some(MemberNext::Wait(MemberWait::Unreadable))
         }
-        (PlacedMember::Of(_) | PlacedMember::Unreadable, MemberEtcd::Stopped) if !is_its_own => {
+        (MemberDirectoryState::Of(_) | MemberDirectoryState::Unreadable, MemberEtcd::Stopped) if !is_its_own => {
             Some(MemberNext::Carry(MemberEffect::MoveAside))
         }
         // Of a member that is no more.
-        (PlacedMember::Of(_), MemberEtcd::Runs) if !is_its_own => Some(MemberNext::Carry(MemberEffect::Stop)),
+        (MemberDirectoryState::Of(_), MemberEtcd::Runs) if !is_its_own => Some(MemberNext::Carry(MemberEffect::Stop)),
         (_, MemberEtcd::Stopped) if !manifest_joins => Some(MemberNext::Carry(MemberEffect::WriteManifest)),
         (_, MemberEtcd::Stopped) => Some(MemberNext::Carry(MemberEffect::Start)),
         (_, MemberEtcd::Runs) => None,
@@ -174,7 +176,7 @@ fn start(host: MemberHost, id: EtcdMemberId, started: Option<EtcdMemberId>) -> O
 /// The new member has data of its own as soon as etcd has written its WAL. A learner does not vote, so until it is
 /// known to have some nothing is lost with it.
 fn keep(host: MemberHost, id: EtcdMemberId) -> MemberNext {
-    if host.placed == PlacedMember::Of(id) {
+    if host.placed == MemberDirectoryState::Of(id) {
         MemberNext::Record(MemberRecord::Started { member: id })
     } else {
         MemberNext::Wait(MemberWait::CatchUp)
@@ -182,7 +184,7 @@ fn keep(host: MemberHost, id: EtcdMemberId) -> MemberNext {
 }
 
 /// The new member runs: a voter when it has caught up, done when it holds what the others hold.
-fn join(seen: &MemberSeen<'_>, others: &[OtherMember], id: EtcdMemberId, learner: bool) -> MemberNext {
+fn join(seen: &MemberSeen<'_>, others: &[PeerHealth], id: EtcdMemberId, learner: bool) -> MemberNext {
     let is_late = seen.joining_for >= CATCH_UP;
     match (learner, seen.host.hash_equal) {
         (false, Some(true)) => MemberNext::Record(MemberRecord::Rejoined),

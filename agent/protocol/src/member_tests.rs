@@ -1,12 +1,12 @@
 use super::*;
 
-const HEALTHY: OtherMember = OtherMember { healthy: true, learner: false, started: true };
-const SICK: OtherMember = OtherMember { healthy: false, ..HEALTHY };
+const HEALTHY: PeerHealth = PeerHealth { healthy: true, learner: false, started: true };
+const SICK: PeerHealth = PeerHealth { healthy: false, ..HEALTHY };
 const OLD: EtcdMemberId = EtcdMemberId(1);
 const NEW: EtcdMemberId = EtcdMemberId(2);
 const HOST: MemberHost = MemberHost {
     etcd: MemberEtcd::Runs,
-    placed: PlacedMember::Of(OLD),
+    placed: MemberDirectoryState::Of(OLD),
     manifest_joins: false,
     snapshot: true,
     hash_equal: None,
@@ -16,7 +16,7 @@ fn listed(id: EtcdMemberId, learner: bool) -> OwnEntry {
     OwnEntry::Listed { id, learner, leads: false }
 }
 
-fn seen(journal: MemberLedger, own: OwnEntry, others: &[OtherMember], host: MemberHost) -> MemberSeen<'_> {
+fn seen(journal: MemberLedger, own: OwnEntry, others: &[PeerHealth], host: MemberHost) -> MemberSeen<'_> {
     MemberSeen {
         journal,
         cluster: ClusterSeen::Answers { agree: true, own, others },
@@ -40,7 +40,7 @@ fn removing() -> MemberLedger {
 
 #[test]
 fn refusals_name_the_arithmetic() {
-    let refused = |own, others: &[OtherMember]| {
+    let refused = |own, others: &[PeerHealth]| {
         let seen = MemberSeen { lock: MemberLock::Free, ..seen(MemberLedger::default(), own, others, HOST) };
         match decide_member(&seen) {
             MemberNext::Refuse(refusal) => refusal.to_string(),
@@ -54,9 +54,9 @@ fn refusals_name_the_arithmetic() {
     assert!(refused(own, &[]).contains("restore it from a backup"));
     assert!(refused(own, &[HEALTHY, HEALTHY, SICK, SICK]).contains("3 are needed, the quorum of 5"));
     assert!(
-        refused(own, &[HEALTHY, HEALTHY, OtherMember { learner: true, ..HEALTHY }]).contains("one change at a time")
+        refused(own, &[HEALTHY, HEALTHY, PeerHealth { learner: true, ..HEALTHY }]).contains("one change at a time")
     );
-    assert!(refused(own, &[HEALTHY, OtherMember { started: false, ..HEALTHY }]).contains("never started"));
+    assert!(refused(own, &[HEALTHY, PeerHealth { started: false, ..HEALTHY }]).contains("never started"));
     let silent = MemberSeen {
         cluster: ClusterSeen::Silent,
         lock: MemberLock::Free,
@@ -101,9 +101,9 @@ fn before_the_removal_trouble_starts_the_old_data_again_and_after_it_never() {
 #[test]
 fn a_crash_between_any_two_steps_finds_its_place_again() {
     let stopped = MemberHost { etcd: MemberEtcd::Stopped, ..HOST };
-    let aside = MemberHost { placed: PlacedMember::Nothing, ..stopped };
+    let aside = MemberHost { placed: MemberDirectoryState::Nothing, ..stopped };
     let ready = MemberHost { manifest_joins: true, ..aside };
-    let runs = MemberHost { etcd: MemberEtcd::Runs, placed: PlacedMember::Of(NEW), ..ready };
+    let runs = MemberHost { etcd: MemberEtcd::Runs, placed: MemberDirectoryState::Of(NEW), ..ready };
     let others = [HEALTHY, HEALTHY];
     let next = |own, host| decide_member(&seen(removing(), own, &others, host));
     assert_eq!(next(listed(OLD, false), stopped), MemberNext::Carry(MemberEffect::Remove(OLD)));
@@ -112,12 +112,12 @@ fn a_crash_between_any_two_steps_finds_its_place_again() {
     assert_eq!(next(listed(NEW, true), stopped), MemberNext::Carry(MemberEffect::MoveAside));
     assert_eq!(next(listed(NEW, true), aside), MemberNext::Carry(MemberEffect::WriteManifest));
     assert_eq!(next(listed(NEW, true), ready), MemberNext::Carry(MemberEffect::Start));
-    let starts = MemberHost { placed: PlacedMember::Nothing, ..runs };
+    let starts = MemberHost { placed: MemberDirectoryState::Nothing, ..runs };
     assert_eq!(next(listed(NEW, true), starts), MemberNext::Wait(MemberWait::CatchUp), "no WAL yet");
     let started = MemberRecord::Started { member: NEW };
     assert_eq!(next(listed(NEW, true), runs), MemberNext::Record(started));
     let next = |own, host| decide_member(&seen(removing().with(started), own, &others, host));
-    let new = MemberHost { placed: PlacedMember::Of(NEW), ..ready };
+    let new = MemberHost { placed: MemberDirectoryState::Of(NEW), ..ready };
     assert_eq!(next(listed(NEW, true), new), MemberNext::Carry(MemberEffect::Start));
     assert_eq!(next(listed(NEW, true), runs), MemberNext::Carry(MemberEffect::Promote(NEW)));
     assert_eq!(next(listed(NEW, false), runs), MemberNext::Wait(MemberWait::CatchUp));
@@ -131,18 +131,19 @@ fn a_crash_between_any_two_steps_finds_its_place_again() {
 fn data_that_a_new_member_started_with_is_never_taken_from_it() {
     let others = [HEALTHY, HEALTHY];
     let ledger = removing().with(MemberRecord::Started { member: NEW });
-    let host = MemberHost { etcd: MemberEtcd::Stopped, placed: PlacedMember::Of(NEW), manifest_joins: true, ..HOST };
+    let host =
+        MemberHost { etcd: MemberEtcd::Stopped, placed: MemberDirectoryState::Of(NEW), manifest_joins: true, ..HOST };
     let next = |learner, host| decide_member(&seen(ledger, listed(NEW, learner), &others, host));
     for learner in [true, false] {
         assert_eq!(next(learner, host), MemberNext::Carry(MemberEffect::Start), "its data is its memory");
         // Gone, the member has forgotten what it voted for: it is removed and another one added.
-        let gone = MemberHost { placed: PlacedMember::Nothing, ..host };
+        let gone = MemberHost { placed: MemberDirectoryState::Nothing, ..host };
         assert_eq!(next(learner, gone), MemberNext::Carry(MemberEffect::Remove(NEW)));
-        let unreadable = MemberHost { placed: PlacedMember::Unreadable, ..host };
+        let unreadable = MemberHost { placed: MemberDirectoryState::Unreadable, ..host };
         assert_eq!(next(learner, unreadable), MemberNext::Wait(MemberWait::Unreadable));
     }
     // Never started: what lies there, readable or not, is another's.
-    for placed in [PlacedMember::Of(OLD), PlacedMember::Unreadable] {
+    for placed in [MemberDirectoryState::Of(OLD), MemberDirectoryState::Unreadable] {
         let host = MemberHost { placed, ..host };
         let next = decide_member(&seen(removing(), listed(NEW, true), &others, host));
         assert_eq!(next, MemberNext::Carry(MemberEffect::MoveAside));
@@ -152,7 +153,7 @@ fn data_that_a_new_member_started_with_is_never_taken_from_it() {
 #[test]
 fn a_promotion_asks_for_lock_and_health_as_every_change_of_membership() {
     let ledger = removing().with(MemberRecord::Started { member: NEW });
-    let host = MemberHost { placed: PlacedMember::Of(NEW), manifest_joins: true, ..HOST };
+    let host = MemberHost { placed: MemberDirectoryState::Of(NEW), manifest_joins: true, ..HOST };
     let sick = [HEALTHY, SICK];
     let next = |lock, others| decide_member(&MemberSeen { lock, ..seen(ledger, listed(NEW, true), others, host) });
     assert_eq!(next(MemberLock::Mine, &sick), MemberNext::Wait(MemberWait::Quorum));
@@ -164,7 +165,7 @@ fn a_promotion_asks_for_lock_and_health_as_every_change_of_membership() {
 #[test]
 fn a_member_that_does_not_catch_up_gives_the_lock_back_and_calls_for_help() {
     let ledger = removing().with(MemberRecord::Started { member: NEW });
-    let host = MemberHost { placed: PlacedMember::Of(NEW), manifest_joins: true, ..HOST };
+    let host = MemberHost { placed: MemberDirectoryState::Of(NEW), manifest_joins: true, ..HOST };
     let others = [HEALTHY, HEALTHY];
     let differs = MemberHost { hash_equal: Some(false), ..host };
     for (learner, host, wait) in
@@ -205,7 +206,7 @@ fn removal_and_addition_need_the_lock_and_a_stopped_etcd() {
 #[test]
 fn a_lost_master_that_comes_back_wiped_only_needs_the_add() {
     let others = [HEALTHY, HEALTHY];
-    let host = MemberHost { etcd: MemberEtcd::Stopped, placed: PlacedMember::Nothing, ..HOST };
+    let host = MemberHost { etcd: MemberEtcd::Stopped, placed: MemberDirectoryState::Nothing, ..HOST };
     let begun = decide_member(&seen(MemberLedger::default(), OwnEntry::Absent, &others, host));
     assert_eq!(begun, MemberNext::Record(MemberRecord::Begun { old_member: None }));
     let ready =

@@ -7,7 +7,7 @@ use lifeboat_crds::mark::{Claim, Outcome, Reason, Verdict};
 
 use crate::seat::Seats;
 
-/// Other names of the same, for callers that use them.
+// The names of release 0.1.0.
 #[doc(hidden)]
 pub use self::{
     DataSide as Side, EtcdClients as Clients, ExchangedTree as Tree, NextStep as Next, StepDecision as Decision,

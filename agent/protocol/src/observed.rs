@@ -6,12 +6,12 @@ use lifeboat_crds::journal::Inodes;
 use lifeboat_crds::mark::{Claim, Outcome, ServedFacts, Verdict};
 use lifeboat_crds::order::EtcdClusterId;
 
-use crate::hand::ManualVerdict;
 use crate::ledger::Ledger;
+use crate::manual_decision::ManualVerdict;
 use crate::next::{DataSide, Effect};
 use crate::terms::Terms;
 
-/// Other names of the same, for callers that use them.
+// The names of release 0.1.0.
 #[doc(hidden)]
 pub use self::{
     AdministratorRequests as Wishes, DatabaseLocks as Locks, EtcdState as Etcd, FailedEffect as Failure,

@@ -2,13 +2,13 @@
 
 use lifeboat_crds::journal::Record;
 
+use crate::fully_stopped;
 use crate::next::{NextStep, WaitReason};
 use crate::observed::Observed;
-use crate::quiet;
 
 /// Stops everything, then says durably which directories are about to be exchanged.
 pub(crate) fn stop(seen: &Observed<'_>) -> NextStep {
-    if let Some(next) = quiet::missing(&seen.host) {
+    if let Some(next) = fully_stopped::missing(&seen.host) {
         return next;
     }
     match seen.host.inodes {

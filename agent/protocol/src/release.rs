@@ -5,11 +5,11 @@ use std::time::Duration;
 use lifeboat_crds::journal::Record;
 use lifeboat_crds::mark::Outcome;
 
+use crate::fully_running;
+use crate::fully_stopped;
 use crate::next::{DataSide, Effect, NextStep, WaitReason};
 use crate::observed::{EtcdState, Observed};
-use crate::quiet;
 use crate::serve;
-use crate::whole;
 
 /// How long is waited for a control plane whose etcd serves the restored data. The kubelet waits up to five minutes
 /// between two starts of a container that ends by itself.
@@ -18,7 +18,7 @@ pub(crate) const RUNS_WITHIN: Duration = Duration::from_secs(900);
 pub(crate) fn release(seen: &Observed<'_>) -> NextStep {
     let (journal, host) = (seen.journal, &seen.host);
     // Kept until the end, also by an executor that was started again.
-    if let Some(next) = quiet::old_is_free(host).filter(|_| host.etcd == EtcdState::Full) {
+    if let Some(next) = fully_stopped::old_is_free(host).filter(|_| host.etcd == EtcdState::Full) {
         return next;
     }
     if journal.released {
@@ -30,14 +30,14 @@ pub(crate) fn release(seen: &Observed<'_>) -> NextStep {
     if seen.terms.hold_before_release && !journal.release_granted {
         return hold(seen);
     }
-    if whole::is_whole(host) || journal.left_down.is_some() {
+    if fully_running::is_whole(host) || journal.left_down.is_some() {
         return NextStep::Record(Record::Released);
     }
     match host.etcd {
         // A kubelet that is slow has all it needs: taken away again, it would begin anew.
         EtcdState::Stopped if host.given_back => NextStep::Wait(WaitReason::Whole),
-        EtcdState::Full if host.given_back => whole::await_programs(seen, RUNS_WITHIN),
-        EtcdState::Stopped | EtcdState::Alone | EtcdState::Full => whole::start_everything(host),
+        EtcdState::Full if host.given_back => fully_running::await_programs(seen, RUNS_WITHIN),
+        EtcdState::Stopped | EtcdState::Alone | EtcdState::Full => fully_running::start_everything(host),
     }
 }
 
@@ -47,8 +47,10 @@ fn hold(seen: &Observed<'_>) -> NextStep {
         return NextStep::Record(Record::ReleaseGranted);
     }
     match seen.host.etcd {
-        EtcdState::Alone => quiet::missing_beside_new(&seen.host).unwrap_or(NextStep::Wait(WaitReason::Release)),
-        EtcdState::Stopped | EtcdState::Full => quiet::missing(&seen.host)
+        EtcdState::Alone => {
+            fully_stopped::missing_beside_new(&seen.host).unwrap_or(NextStep::Wait(WaitReason::Release))
+        }
+        EtcdState::Stopped | EtcdState::Full => fully_stopped::missing(&seen.host)
             .unwrap_or(NextStep::Carry(Effect::StartAlone { clients: serve::clients(seen.terms) })),
     }
 }
@@ -59,10 +61,10 @@ fn complete(seen: &Observed<'_>) -> NextStep {
         let restarts = seen.terms.restart_kubelet && !seen.host.kubelet_restarted;
         return if restarts { NextStep::Carry(Effect::RestartKubelet) } else { NextStep::Record(Record::Settled) };
     }
-    if whole::is_whole(&seen.host) || seen.journal.left_down.is_some() {
+    if fully_running::is_whole(&seen.host) || seen.journal.left_down.is_some() {
         NextStep::Record(Record::Ended { restore_id: seen.terms.restore_id.clone(), outcome: Outcome::Committed })
     } else if seen.host.held {
-        whole::start_everything(&seen.host)
+        fully_running::start_everything(&seen.host)
     } else {
         NextStep::Wait(WaitReason::Whole)
     }

@@ -4,10 +4,10 @@ use lifeboat_crds::journal::Record;
 use lifeboat_crds::mark::{Reason, ServedFacts};
 
 use crate::barrier;
-use crate::decided;
+use crate::fully_stopped;
+use crate::learn_decision;
 use crate::next::{Effect, EtcdClients, NextStep, WaitReason};
 use crate::observed::{EtcdState, Observed};
-use crate::quiet;
 use crate::stage::wait_for_store;
 use crate::terms::Terms;
 
@@ -26,7 +26,7 @@ pub(crate) fn serve(seen: &Observed<'_>) -> NextStep {
 }
 
 fn compare(seen: &Observed<'_>, facts: ServedFacts) -> NextStep {
-    let Some(reading) = decided::undecided(seen) else { return wait_for_store(seen) };
+    let Some(reading) = learn_decision::undecided(seen) else { return wait_for_store(seen) };
     if !barrier::all_equal(reading.marks, facts) {
         return NextStep::Record(Record::Left { reason: Reason::MembersDiffer });
     }
@@ -48,13 +48,15 @@ fn is_restored(terms: &Terms, facts: ServedFacts) -> bool {
 /// It is started only after reading that nothing is decided: after a reboot the others may be back on the old data.
 pub(crate) fn run_alone(seen: &Observed<'_>) -> Option<NextStep> {
     match seen.host.etcd {
-        EtcdState::Alone => quiet::missing_beside_new(&seen.host),
-        EtcdState::Stopped | EtcdState::Full => Some(quiet::missing(&seen.host).unwrap_or_else(|| start_alone(seen))),
+        EtcdState::Alone => fully_stopped::missing_beside_new(&seen.host),
+        EtcdState::Stopped | EtcdState::Full => {
+            Some(fully_stopped::missing(&seen.host).unwrap_or_else(|| start_alone(seen)))
+        }
     }
 }
 
 fn start_alone(seen: &Observed<'_>) -> NextStep {
-    match decided::undecided(seen) {
+    match learn_decision::undecided(seen) {
         Some(_) => NextStep::Carry(Effect::StartAlone { clients: clients(seen.terms) }),
         None => wait_for_store(seen),
     }

@@ -5,7 +5,7 @@ use lifeboat_crds::journal::Record;
 use lifeboat_crds::order::OrderedSafety;
 
 use crate::barrier;
-use crate::decided;
+use crate::learn_decision;
 use crate::next::{Effect, NextStep, WaitReason};
 use crate::observed::{DecisionSeen, Observed, StagingState, StoreView};
 
@@ -22,7 +22,7 @@ pub(crate) fn gather(seen: &Observed<'_>) -> NextStep {
         StagingState::Absent | StagingState::Partial => return NextStep::Carry(Effect::Stage),
         StagingState::Proven => {}
     }
-    let Some(reading) = decided::undecided(seen) else { return wait_for_store(seen) };
+    let Some(reading) = learn_decision::undecided(seen) else { return wait_for_store(seen) };
     let missing = barrier::not_staged(reading.marks, seen.terms.members);
     if !missing.is_empty() {
         return NextStep::Wait(WaitReason::Staged(missing));

@@ -12,11 +12,11 @@ use lifeboat_crds::order::{ActiveSlot, EtcdClusterId, Order, OrderDigest, Restor
 use crate::observed::DecisionSeen;
 use crate::seat::MOST_MEMBERS;
 
-/// Other names of the same, for callers that use them.
+// The names of release 0.1.0.
 #[doc(hidden)]
 pub use self::{
     PlanApproval as Approved, SealRefusal as Ignored, SealStep as Seal, StartRefusal as Refusal, StartStep as Start,
-    StoredProgress as Progress,
+    StoredOrderState as OrderThere, StoredProgress as Progress,
 };
 
 /// What was approved: an order made from another approval is another order, also under the same id.
@@ -30,7 +30,7 @@ pub struct PlanApproval {
 pub struct StartSeen<'a> {
     pub id: &'a RestoreId,
     pub approved: &'a PlanApproval,
-    pub order: OrderThere<'a>,
+    pub order: StoredOrderState<'a>,
     pub slots: &'a [SlotSeen<'a>],
     /// This request, by namespace, name and attempt, has an outcome, or a journal on this node.
     pub already_ran: bool,
@@ -38,7 +38,7 @@ pub struct StartSeen<'a> {
 
 /// `restores/<id>/order.json` before it is slotted.
 #[derive(Clone, Copy, Debug)]
-pub enum OrderThere<'a> {
+pub enum StoredOrderState<'a> {
     None,
     /// Something lies there that nobody of this installation wrote.
     Forged,
@@ -190,12 +190,12 @@ pub fn decide_start(seen: &StartSeen<'_>) -> StartStep {
         Some((SlotState::Over, false) | (SlotState::Void, _)) | None => {}
     }
     match order {
-        OrderThere::None => StartStep::CreateOrder,
-        OrderThere::Forged => StartStep::Refuse(StartRefusal::ForgedOrder),
-        OrderThere::Authentic { digest: _, approved: found } if found != approved => {
+        StoredOrderState::None => StartStep::CreateOrder,
+        StoredOrderState::Forged => StartStep::Refuse(StartRefusal::ForgedOrder),
+        StoredOrderState::Authentic { digest: _, approved: found } if found != approved => {
             StartStep::Refuse(StartRefusal::StaleOrder)
         }
-        OrderThere::Authentic { digest, approved: _ } => match free_slot(newest.map(|slot| slot.number), slots) {
+        StoredOrderState::Authentic { digest, approved: _ } => match free_slot(newest.map(|slot| slot.number), slots) {
             Some(number) => {
                 let (restore_id, order_digest) = (id.clone(), digest.clone());
                 StartStep::CreateSlot(ActiveSlot { number, restore_id, order_digest })

@@ -113,7 +113,7 @@ fn approval(nonce: &str) -> PlanApproval {
     PlanApproval { nonce: nonce.to_owned(), code: "c".to_owned() }
 }
 
-fn start(order: OrderThere<'_>, slots: &[SlotSeen<'_>]) -> StartStep {
+fn start(order: StoredOrderState<'_>, slots: &[SlotSeen<'_>]) -> StartStep {
     let (id, approved) = (id("a"), approval("n"));
     decide_start(&StartSeen { id: &id, approved: &approved, order, slots, already_ran: false })
 }
@@ -121,7 +121,7 @@ fn start(order: OrderThere<'_>, slots: &[SlotSeen<'_>]) -> StartStep {
 #[test]
 fn an_object_that_nobody_of_this_installation_wrote_blocks_no_restore() {
     let (ours, theirs, found, approved) = (id("a"), id("b"), digest("1"), approval("n"));
-    let there = OrderThere::Authentic { digest: &found, approved: &approved };
+    let there = StoredOrderState::Authentic { digest: &found, approved: &approved };
     let slot = |number, state| SlotSeen { number, restore_id: &theirs, state };
     let number = |slots: &[SlotSeen<'_>]| match start(there, slots) {
         StartStep::CreateSlot(slot) => slot.number,
@@ -141,21 +141,25 @@ fn one_restore_at_a_time_and_none_twice() {
     let (ours, theirs) = (id("a"), id("b"));
     let slot = |restore_id, state| [SlotSeen { number: 3, restore_id, state }];
     let refused = StartStep::Refuse;
-    assert_eq!(start(OrderThere::None, &slot(&theirs, SlotState::Active)), refused(StartRefusal::AnotherActive));
-    assert_eq!(start(OrderThere::None, &slot(&theirs, SlotState::Unverifiable)), refused(StartRefusal::UnknownAuthor));
-    assert_eq!(start(OrderThere::None, &slot(&ours, SlotState::Over)), refused(StartRefusal::AlreadyRan));
-    assert_eq!(start(OrderThere::None, &slot(&theirs, SlotState::Over)), StartStep::CreateOrder);
+    assert_eq!(start(StoredOrderState::None, &slot(&theirs, SlotState::Active)), refused(StartRefusal::AnotherActive));
+    assert_eq!(
+        start(StoredOrderState::None, &slot(&theirs, SlotState::Unverifiable)),
+        refused(StartRefusal::UnknownAuthor)
+    );
+    assert_eq!(start(StoredOrderState::None, &slot(&ours, SlotState::Over)), refused(StartRefusal::AlreadyRan));
+    assert_eq!(start(StoredOrderState::None, &slot(&theirs, SlotState::Over)), StartStep::CreateOrder);
     let (id, approved) = (id("a"), approval("n"));
-    let again = StartSeen { id: &id, approved: &approved, order: OrderThere::None, slots: &[], already_ran: true };
+    let again =
+        StartSeen { id: &id, approved: &approved, order: StoredOrderState::None, slots: &[], already_ran: true };
     assert_eq!(decide_start(&again), refused(StartRefusal::AlreadyRan));
 }
 
 #[test]
 fn an_order_of_an_earlier_approval_is_not_revived() {
     let (found, earlier) = (digest("1"), approval("before"));
-    let stale = OrderThere::Authentic { digest: &found, approved: &earlier };
+    let stale = StoredOrderState::Authentic { digest: &found, approved: &earlier };
     assert_eq!(start(stale, &[]), StartStep::Refuse(StartRefusal::StaleOrder));
-    assert_eq!(start(OrderThere::Forged, &[]), StartStep::Refuse(StartRefusal::ForgedOrder));
+    assert_eq!(start(StoredOrderState::Forged, &[]), StartStep::Refuse(StartRefusal::ForgedOrder));
     assert!(StartRefusal::StaleOrder.to_string().contains("raise spec.attempt"));
 }
 
@@ -204,5 +208,5 @@ fn a_member_that_is_gone_for_good_keeps_no_later_restore_away() {
     assert_eq!(without(progress(&all, &[], None), &all[1..]), SlotState::Active, "m0 may still decide it");
     let theirs = id("b");
     let slot = [SlotSeen { number: 3, restore_id: &theirs, state: SlotState::Deserted }];
-    assert_eq!(start(OrderThere::None, &slot), StartStep::RollBack(3));
+    assert_eq!(start(StoredOrderState::None, &slot), StartStep::RollBack(3));
 }

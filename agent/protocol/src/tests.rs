@@ -1,11 +1,11 @@
 use std::time::Duration;
 
-use lifeboat_crds::journal::{Down, Record, Source};
+use lifeboat_crds::journal::{DecisionSource, Record, StoppedProgram};
 use lifeboat_crds::mark::{Claim, Outcome, Reason, ServedFacts, Verdict};
 use lifeboat_crds::order::{EtcdClusterId, OrderedSafety, RestoreId};
 
 use super::*;
-use crate::hand::{Judgement, ManualVerdict, WordContent, judge};
+use crate::manual_decision::{JournalJudgement, ManualVerdict, ManualVerdictContent, judge};
 use crate::observed::{
     AdministratorRequests, ControlPlane, DatabaseLocks, DecisionSeen, EtcdState, FailedEffect, HostState,
     MarkFreshness, MemberMarks, OrderSeen, PlacedTree, PlacedTrees, StagingState, StoreReading, StoreView,
@@ -77,7 +77,7 @@ const COMMIT: NextStep = NextStep::Propose { verdict: Verdict::Commit, reason: R
 
 fn obeying() -> Ledger {
     in_doubt()
-        .with(&Record::Learned { verdict: Verdict::Commit, from: Source::Store }, Duration::ZERO)
+        .with(&Record::Learned { verdict: Verdict::Commit, from: DecisionSource::Store }, Duration::ZERO)
         .with(&Record::IntendObeyed, Duration::ZERO)
 }
 
@@ -258,9 +258,15 @@ fn what_the_store_says_counts_before_what_a_human_says() {
         ..AdministratorRequests::default()
     };
     let seen = ObservedFixture { wishes, ..ObservedFixture::new(in_doubt(), ALONE, StoreView::Answers(made)) };
-    assert_eq!(seen.next(), NextStep::Record(Record::Learned { verdict: Verdict::Commit, from: Source::Store }));
+    assert_eq!(
+        seen.next(),
+        NextStep::Record(Record::Learned { verdict: Verdict::Commit, from: DecisionSource::Store })
+    );
     let seen = ObservedFixture { wishes, ..ObservedFixture::new(in_doubt(), ALONE, StoreView::Silent) };
-    assert_eq!(seen.next(), NextStep::Record(Record::Learned { verdict: Verdict::Rollback, from: Source::Hand }));
+    assert_eq!(
+        seen.next(),
+        NextStep::Record(Record::Learned { verdict: Verdict::Rollback, from: DecisionSource::Hand })
+    );
 }
 
 #[test]
@@ -268,8 +274,10 @@ fn a_surrendered_node_attempts_nothing() {
     let all = [VERIFIED, VERIFIED];
     let surrendered = in_doubt().with(&Record::Surrendered, Duration::ZERO);
     assert_eq!(next_step(surrendered, ALONE, reading(&all)), NextStep::Wait(WaitReason::Hand));
-    let wishes =
-        AdministratorRequests { hand: Some(ManualVerdict(WordContent::Resume)), ..AdministratorRequests::default() };
+    let wishes = AdministratorRequests {
+        hand: Some(ManualVerdict(ManualVerdictContent::Resume)),
+        ..AdministratorRequests::default()
+    };
     let seen = ObservedFixture { wishes, ..ObservedFixture::new(surrendered, ALONE, reading(&all)) };
     assert_eq!(seen.next(), NextStep::Record(Record::Resumed));
 }
@@ -312,7 +320,7 @@ fn a_node_that_ended_rests_only_when_the_store_says_so() {
 
 #[test]
 fn a_decision_is_carried_out_when_the_store_holds_it_and_this_nodes_word() {
-    let learned = Record::Learned { verdict: Verdict::Commit, from: Source::Store };
+    let learned = Record::Learned { verdict: Verdict::Commit, from: DecisionSource::Store };
     let knows = in_doubt().with(&learned, Duration::ZERO);
     let next = |order, decision, own: Option<Verdict>| {
         let marks = [MemberMarks { learned: own, ..VERIFIED }, VERIFIED];
@@ -327,7 +335,7 @@ fn a_decision_is_carried_out_when_the_store_holds_it_and_this_nodes_word() {
     assert_eq!(next(OrderSeen::Sealed, DecisionSeen::Forged, None), NextStep::Wait(WaitReason::Shown));
     assert_eq!(next(OrderSeen::Sealed, DecisionSeen::Forged, own), obeys, "the others learn it from the mark");
     assert_eq!(next(OrderSeen::Missing, DecisionSeen::Absent, own), obeys);
-    let other = NextStep::Record(Record::Learned { verdict: Verdict::Rollback, from: Source::Store });
+    let other = NextStep::Record(Record::Learned { verdict: Verdict::Rollback, from: DecisionSource::Store });
     assert_eq!(next(OrderSeen::Sealed, DecisionSeen::Made(Verdict::Rollback), own), other);
     // Without the store, what was learnt is what counts.
     assert_eq!(silent(knows, ALONE), obeys);
@@ -350,13 +358,13 @@ fn a_decision_that_the_store_lost_is_learnt_from_whoever_shows_it() {
             let store = StoreView::Answers(StoreReading { order: OrderSeen::Sealed, decision, marks: &marks });
             let cancelled = AdministratorRequests { cancel: true, ..AdministratorRequests::default() };
             let seen = ObservedFixture { wishes: cancelled, ..ObservedFixture::new(in_doubt(), ALONE, store) };
-            let next = NextStep::Record(Record::Learned { verdict: Verdict::Commit, from: Source::Store });
+            let next = NextStep::Record(Record::Learned { verdict: Verdict::Commit, from: DecisionSource::Store });
             assert_eq!(seen.next(), next, "{decision:?}");
         }
     }
     // One that ended was certain; one that had only learnt it may have learnt another since.
     let marks = [learned, MemberMarks { ended: Some(Outcome::RolledBack), ..VERIFIED }];
-    let next = NextStep::Record(Record::Learned { verdict: Verdict::Rollback, from: Source::Store });
+    let next = NextStep::Record(Record::Learned { verdict: Verdict::Rollback, from: DecisionSource::Store });
     assert_eq!(next_step(in_doubt(), ALONE, reading(&marks)), next);
     let marks = [ended, MemberMarks { ended: Some(Outcome::RolledBack), ..VERIFIED }];
     assert_eq!(next_step(in_doubt(), ALONE, reading(&marks)), NextStep::Wait(WaitReason::Contradiction));
@@ -402,10 +410,13 @@ fn a_rollback_ends_though_the_old_data_cannot_run_and_says_so() {
     assert_eq!(at(back, crashes, 125).next(), NextStep::Wait(WaitReason::Whole));
     assert!(at(back, crashes, 125).is_time_due(), "an executor that dies again and again comes to the end too");
     assert!(matches!(at(back, RUNNING, 9).next(), NextStep::Carry(Effect::DiscardStaging)), "it runs");
-    assert_eq!(at(back, crashes, 126).next(), NextStep::Record(Record::LeftDown { program: Down::Etcd }));
+    assert_eq!(at(back, crashes, 126).next(), NextStep::Record(Record::LeftDown { program: StoppedProgram::Etcd }));
     let serves = HostState { etcd: EtcdState::Full, ..crashes };
-    assert_eq!(at(back, serves, 126).next(), NextStep::Record(Record::LeftDown { program: Down::ControlPlane }));
-    let down = back.with(&Record::LeftDown { program: Down::Etcd }, Duration::from_secs(126));
+    assert_eq!(
+        at(back, serves, 126).next(),
+        NextStep::Record(Record::LeftDown { program: StoppedProgram::ControlPlane })
+    );
+    let down = back.with(&Record::LeftDown { program: StoppedProgram::Etcd }, Duration::from_secs(126));
     assert!(matches!(at(down, crashes, 127).next(), NextStep::Record(Record::Ended { .. })));
 }
 
@@ -421,8 +432,8 @@ fn a_committed_restore_ends_though_a_program_cannot_run() {
     assert_eq!(at(back, crashes, 905), NextStep::Wait(WaitReason::Whole));
     let stopped = HostState { etcd: EtcdState::Stopped, ..crashes };
     assert_eq!(at(back, stopped, 9_000), NextStep::Wait(WaitReason::Whole), "no restored etcd is given up");
-    assert_eq!(at(back, crashes, 906), NextStep::Record(Record::LeftDown { program: Down::ControlPlane }));
-    let down = [Record::LeftDown { program: Down::ControlPlane }, Record::Released, Record::Settled];
+    assert_eq!(at(back, crashes, 906), NextStep::Record(Record::LeftDown { program: StoppedProgram::ControlPlane }));
+    let down = [Record::LeftDown { program: StoppedProgram::ControlPlane }, Record::Released, Record::Settled];
     let down = down.iter().fold(back, |ledger, record| ledger.with(record, Duration::from_secs(906)));
     assert!(matches!(at(down, crashes, 907), NextStep::Record(Record::Ended { outcome: Outcome::Committed, .. })));
 }
@@ -629,23 +640,24 @@ fn a_human_may_conclude_only_from_journals_that_stand_still() {
     let (none, committed) =
         (surrendered(&[]), surrendered(&[Record::Attempted { verdict: commit, reason: Reason::AllVerified }]));
     let rolled = surrendered(&[Record::Attempted { verdict: rollback, reason: Reason::Cancelled }]);
-    let tell = |said| Judgement::Tell(ManualVerdict(said));
-    assert_eq!(judge(&[none, none]), tell(WordContent::Judged(rollback)));
-    assert_eq!(judge(&[none, committed]), tell(WordContent::Judged(commit)));
-    assert_eq!(judge(&[rolled, none]), tell(WordContent::Judged(rollback)));
+    let tell = |said| JournalJudgement::Tell(ManualVerdict(said));
+    assert_eq!(judge(&[none, none]), tell(ManualVerdictContent::Judged(rollback)));
+    assert_eq!(judge(&[none, committed]), tell(ManualVerdictContent::Judged(commit)));
+    assert_eq!(judge(&[rolled, none]), tell(ManualVerdictContent::Judged(rollback)));
     assert_eq!(
         judge(&[rolled, committed]),
-        tell(WordContent::Resume),
+        tell(ManualVerdictContent::Resume),
         "nobody can know, and nothing else gives a journal back"
     );
-    assert_eq!(judge(&[none, None]), Judgement::Missing([Seat(1)].into_iter().collect()));
-    assert_eq!(judge(&[Some(in_doubt()), none]), Judgement::NotSurrendered([Seat(0)].into_iter().collect()));
+    assert_eq!(judge(&[none, None]), JournalJudgement::Missing([Seat(1)].into_iter().collect()));
+    assert_eq!(judge(&[Some(in_doubt()), none]), JournalJudgement::NotSurrendered([Seat(0)].into_iter().collect()));
     let left = Some(journal(&[Record::Staged, Record::Left { reason: Reason::Cancelled }]));
-    assert_eq!(judge(&[left, None]), tell(WordContent::Proven(rollback)), "it was never Verified");
-    let knows = Some(in_doubt().with(&Record::Learned { verdict: commit, from: Source::Store }, Duration::ZERO));
-    assert_eq!(judge(&[None, knows]), tell(WordContent::Proven(commit)));
-    assert_eq!(judge(&[left, knows]), Judgement::Contradiction, "not whichever comes first");
-    assert_eq!(judge(&[knows, left]), Judgement::Contradiction);
+    assert_eq!(judge(&[left, None]), tell(ManualVerdictContent::Proven(rollback)), "it was never Verified");
+    let knows =
+        Some(in_doubt().with(&Record::Learned { verdict: commit, from: DecisionSource::Store }, Duration::ZERO));
+    assert_eq!(judge(&[None, knows]), tell(ManualVerdictContent::Proven(commit)));
+    assert_eq!(judge(&[left, knows]), JournalJudgement::Contradiction, "not whichever comes first");
+    assert_eq!(judge(&[knows, left]), JournalJudgement::Contradiction);
 }
 
 #[test]
@@ -656,24 +668,24 @@ fn a_judgement_counts_only_for_a_journal_that_was_judged() {
         let wishes = AdministratorRequests { hand: Some(ManualVerdict(said)), ..AdministratorRequests::default() };
         ObservedFixture { wishes, ..ObservedFixture::new(ledger, ALONE, StoreView::Silent) }.next()
     };
-    let learned = |verdict| NextStep::Record(Record::Learned { verdict, from: Source::Hand });
+    let learned = |verdict| NextStep::Record(Record::Learned { verdict, from: DecisionSource::Hand });
     let (commit, rollback) = (Verdict::Commit, Verdict::Rollback);
     assert_eq!(
-        next(moving, WordContent::Judged(rollback)),
+        next(moving, ManualVerdictContent::Judged(rollback)),
         NextStep::Wait(WaitReason::Doubt),
         "it was not among those judged"
     );
-    assert_eq!(next(moving, WordContent::Proven(rollback)), learned(rollback));
-    assert_eq!(next(still, WordContent::Judged(rollback)), learned(rollback));
-    assert_eq!(next(still, WordContent::Judged(commit)), learned(commit));
+    assert_eq!(next(moving, ManualVerdictContent::Proven(rollback)), learned(rollback));
+    assert_eq!(next(still, ManualVerdictContent::Judged(rollback)), learned(rollback));
+    assert_eq!(next(still, ManualVerdictContent::Judged(commit)), learned(commit));
     let tried = still.with(&attempted, Duration::ZERO);
     assert_eq!(
-        next(tried, WordContent::Judged(rollback)),
+        next(tried, ManualVerdictContent::Judged(rollback)),
         NextStep::Wait(WaitReason::Contradiction),
         "this journal says otherwise"
     );
-    assert_eq!(next(tried, WordContent::Judged(commit)), learned(commit));
-    assert_eq!(next(tried, WordContent::Proven(rollback)), learned(rollback), "another was first");
+    assert_eq!(next(tried, ManualVerdictContent::Judged(commit)), learned(commit));
+    assert_eq!(next(tried, ManualVerdictContent::Proven(rollback)), learned(rollback), "another was first");
 }
 
 #[test]

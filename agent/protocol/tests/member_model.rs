@@ -7,8 +7,8 @@ use std::time::Duration;
 use lifeboat_crds::mark::Outcome;
 use lifeboat_crds::order::EtcdMemberId;
 use lifeboat_protocol::member::{
-    AFTER_STOP, ClusterSeen, MemberEffect, MemberEtcd, MemberHost, MemberLedger, MemberLock, MemberNext, MemberSeen,
-    MemberWait, OtherMember, OwnEntry, PlacedMember, decide_member,
+    AFTER_STOP, ClusterSeen, MemberDirectoryState, MemberEffect, MemberEtcd, MemberHost, MemberLedger, MemberLock,
+    MemberNext, MemberSeen, MemberWait, OwnEntry, PeerHealth, decide_member,
 };
 use stateright::{Checker, HasDiscoveries, Model, Property};
 
@@ -162,7 +162,7 @@ impl MemberWorld {
                 node.listed = Some((EtcdMemberId(10 * (1 + index as u64) + node.added), true, false));
                 node.host.manifest_joins = false;
             }
-            MemberEffect::MoveAside => node.host.placed = PlacedMember::Nothing,
+            MemberEffect::MoveAside => node.host.placed = MemberDirectoryState::Nothing,
             MemberEffect::WriteManifest => node.host.manifest_joins = true,
             MemberEffect::Start => {
                 node.host.etcd = MemberEtcd::Runs;
@@ -170,8 +170,8 @@ impl MemberWorld {
                 node.listed = node.listed.map(|(id, learner, _)| (id, learner, true));
                 if let Some((id, _, _)) = node.listed {
                     // Started again as the same member, without what it voted for.
-                    self.forgot |= node.ran_as == id && node.host.placed != PlacedMember::Of(id);
-                    (node.ran_as, node.host.placed) = (id, PlacedMember::Of(id));
+                    self.forgot |= node.ran_as == id && node.host.placed != MemberDirectoryState::Of(id);
+                    (node.ran_as, node.host.placed) = (id, MemberDirectoryState::Of(id));
                 }
             }
             MemberEffect::Promote(id) => {
@@ -191,7 +191,7 @@ impl ReinitialiseModel {
             .filter(|other| *other != index)
             .filter_map(|other| {
                 let (_, learner, started) = world.nodes[other].listed?;
-                Some(OtherMember {
+                Some(PeerHealth {
                     healthy: world.is_healthy(other) || self.broken == Some(BrokenMemberVariant::AsksNobody),
                     learner,
                     started,
@@ -215,8 +215,8 @@ impl ReinitialiseModel {
         let (mut journal, mut host) = (node.journal, node.host);
         if self.broken == Some(BrokenMemberVariant::MovesNewDataAside) && host.etcd == MemberEtcd::Stopped {
             journal.started = None;
-            let is_there = host.placed != PlacedMember::Nothing;
-            host.placed = if is_there { PlacedMember::Unreadable } else { PlacedMember::Nothing };
+            let is_there = host.placed != MemberDirectoryState::Nothing;
+            host.placed = if is_there { MemberDirectoryState::Unreadable } else { MemberDirectoryState::Nothing };
         }
         let seen = MemberSeen {
             journal,
@@ -264,7 +264,7 @@ impl Model for ReinitialiseModel {
             added: 0,
             host: MemberHost {
                 etcd: MemberEtcd::Runs,
-                placed: PlacedMember::Of(EtcdMemberId(index as u64)),
+                placed: MemberDirectoryState::Of(EtcdMemberId(index as u64)),
                 manifest_joins: false,
                 snapshot: false,
                 hash_equal: None,
@@ -310,7 +310,7 @@ impl Model for ReinitialiseModel {
             if world.crashes > 0 && own.wants {
                 actions.extend([true, false].map(|lease| MemberAction::Crash { node, lease }));
             }
-            let has_new_data = own.journal.started.is_some_and(|id| own.host.placed == PlacedMember::Of(id));
+            let has_new_data = own.journal.started.is_some_and(|id| own.host.placed == MemberDirectoryState::Of(id));
             let is_held = own.wants && own.journal.ended.is_none() && !has_new_data;
             if world.pods > 0 && is_held && own.host.etcd == MemberEtcd::Runs {
                 actions.push(MemberAction::PodDies(node));
@@ -380,7 +380,7 @@ impl Model for ReinitialiseModel {
                 next.nodes[node].host.etcd = MemberEtcd::Stopped;
                 next.nodes[node].host.hash_equal = None;
                 if !data {
-                    next.nodes[node].host.placed = PlacedMember::Nothing;
+                    next.nodes[node].host.placed = MemberDirectoryState::Nothing;
                 }
             }
             MemberAction::LoseLease => {

@@ -3,15 +3,15 @@
 
 use std::path::{Path, PathBuf};
 
-use lifeboat_archives::partial_file::part_of;
+use lifeboat_archives::partial_file::partial_path;
 use lifeboat_crds::journal::{Inodes, WalInodes};
 use lifeboat_crds::order::EtcdClusterId;
 use lifeboat_master::data_volume::directories::{inode_number, rename_durably};
 use lifeboat_master::data_volume::error::DataVolumeError;
+use lifeboat_master::data_volume::exclusive_access::{DatabaseLock, lock_database};
 use lifeboat_master::data_volume::identity::read_wal_head;
 use lifeboat_master::data_volume::layout::{EtcdDirectories, StagingArea};
 use lifeboat_master::data_volume::new_data::clear_staging;
-use lifeboat_master::data_volume::standstill::{DatabaseLock, lock_database};
 use lifeboat_master::host::crashsafe::{self, sync_directory};
 use lifeboat_protocol::next::{DataSide, ExchangedTree};
 use lifeboat_protocol::observed::{DatabaseLocks, PlacedTree, PlacedTrees, StagingState};
@@ -121,7 +121,7 @@ impl DataTrees {
 
     fn downloads(&self) -> [PathBuf; 2] {
         let whole = self.directory.snapshot();
-        [part_of(&whole), whole]
+        [partial_path(&whole), whole]
     }
 
     fn to_exchange(&self) -> Result<Option<Inodes>, DataVolumeError> {

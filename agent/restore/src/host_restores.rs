@@ -8,7 +8,7 @@ pub mod launch;
 pub mod local_status;
 pub mod manual_decision;
 pub mod preflight;
-pub mod site;
+pub mod restore_host;
 pub mod under_way;
 
 use lifeboat_archives::archives::ArchiveError;
@@ -65,7 +65,7 @@ impl From<LocationFileError> for HostRestoreError {
 
 impl HostRestoreError {
     /// Whether it is this master that failed, not the location.
-    pub const fn is_of_host(&self) -> bool {
+    pub const fn is_host_failure(&self) -> bool {
         match self {
             Self::Node(_)
             | Self::Volume(_)

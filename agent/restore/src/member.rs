@@ -11,7 +11,7 @@ pub mod command;
 pub mod control;
 pub mod decision;
 mod manifest;
-mod others;
+mod membership;
 pub mod placed_data;
 pub mod quorum;
 mod run;

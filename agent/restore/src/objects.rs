@@ -41,14 +41,14 @@ use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
 use self::unreachable::UnreachableLocations;
-use crate::cluster::begin::{ExecutorProvisions, set_off};
+use crate::cluster::begin::{ExecutorInputs, start_executor};
 use crate::cluster::order::{OrderRefusal, PlannedRequest};
 use crate::cluster::request::request_of_host;
 use crate::cluster::sealing::{find_order, seal_order};
 use crate::host_restores::HostRestoreError;
 use crate::host_restores::executor_files::{ExecutorFiles, LARGEST_IDENTITY};
-use crate::host_restores::local_status::standing_of;
-use crate::host_restores::site::{RestoreHost, find_site};
+use crate::host_restores::local_status::read_local_status;
+use crate::host_restores::restore_host::{RestoreHost, discover_restore_host};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -93,7 +93,7 @@ impl RestoreTaskError {
                 StartRefusal::StaleOrder | StartRefusal::ForgedOrder | StartRefusal::NoSlot => Reason::PlanRefused,
             },
             Self::Restoring(HostRestoreError::Refused(_)) => Reason::PlanRefused,
-            Self::Restoring(error) if error.is_of_host() => Reason::HostFailed,
+            Self::Restoring(error) if error.is_host_failure() => Reason::HostFailed,
             Self::Restoring(_) => Reason::LocationUnavailable,
         }
     }
@@ -106,12 +106,12 @@ pub struct RestoreLocations {
 
 impl RestoreAgent {
     pub async fn site(&self) -> Result<RestoreHost, HostRestoreError> {
-        find_site(self.host.clone()).await
+        discover_restore_host(self.host.clone()).await
     }
 
     pub async fn locations(&self, request: &PlannedRequest<'_>) -> Result<RestoreLocations, LocationError> {
-        let meeting = self.opener.fetch(request.meeting_place()).await?;
-        let is_one = request.meeting_place() == request.backup.location;
+        let meeting = self.opener.fetch(request.coordination_location()).await?;
+        let is_one = request.coordination_location() == request.backup.location;
         let source = if is_one { None } else { Some(self.opener.fetch(&request.backup.location).await?) };
         Ok(RestoreLocations { meeting, source })
     }
@@ -216,9 +216,8 @@ impl RestoreAgent {
         }
         let request = (!is_of_object).then(|| request_of_host(order, &file.name()));
         let files = file.portable(&StoreKeyArguments::none()).map_err(HostRestoreError::from)?;
-        let provisions =
-            ExecutorProvisions { request: request.as_ref(), meeting: &files, source: None, identity: None };
-        set_off(site, &id, provisions).await?;
+        let provisions = ExecutorInputs { request: request.as_ref(), meeting: &files, source: None, identity: None };
+        start_executor(site, &id, provisions).await?;
         tracing::info!(restore_id = %id, author = %order.author, "joined what was ordered on another master");
         Ok(true)
     }
@@ -226,6 +225,6 @@ impl RestoreAgent {
 
 /// Whether a restore was sealed here and never set off: whoever did was killed in between.
 fn was_left(site: &RestoreHost, id: &RestoreId) -> Result<bool, HostRestoreError> {
-    let is_open = standing_of(&site.restore(id), id)?.outcome.is_none();
+    let is_open = read_local_status(&site.restore(id), id)?.outcome.is_none();
     Ok(is_open && !ExecutorFiles::of(&site.node.state_dir, id).location().exists())
 }

@@ -1,4 +1,4 @@
-//! contentHash: an identity of what a database holds, whatever pages it lies in (backup.md).
+//! contentHash: an identity of what a database holds, whatever pages it lies in.
 
 use std::fmt;
 

@@ -240,7 +240,7 @@ fn hash_kv_agrees_with(line: &'static str) {
     assert_eq!(etcd.snapshot(&file("gone.db")).says(&etcd, newest).compact_revision, newest, "{line}");
 }
 
-/// issue 4: restored content has the same contentHash, but for the record that a bump of the revision leaves.
+/// Restored content has the same contentHash, but for the record that a bump of the revision leaves.
 fn restored_content_is_the_same(etcd: &EtcdProcess, home: &Path) {
     // Nothing below the newest revision is left, as a restore with --mark-compacted leaves it.
     etcd.compact(etcd.newest());

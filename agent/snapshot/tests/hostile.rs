@@ -260,7 +260,7 @@ fn a_free_list_that_names_a_page_in_use_is_refused() {
     }
 }
 
-/// backup.md: at most 64 bytes of memory a used page. The slope between two sizes leaves out what does not grow.
+/// At most 64 bytes of memory a used page. The slope between two sizes leaves out what does not grow.
 #[test]
 fn memory_grows_by_at_most_64_bytes_a_used_page() {
     let _alone = alone();

@@ -13,7 +13,7 @@ use lifeboat_master::control_plane::services::ServiceManager;
 use lifeboat_master::host::enter::{PATH, on_host};
 use lifeboat_master::node::NodeArguments;
 use lifeboat_open::memory::{available_memory, needed_memory};
-use lifeboat_restore::cluster::locations::kept_file;
+use lifeboat_restore::cluster::locations::cached_location_path;
 use lifeboat_restore::objects::unreachable::UnreachableLocations;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
@@ -65,7 +65,7 @@ impl HostOpening {
 
     /// The file by which this host reaches a location, once its agent has written it.
     async fn find_location(&self, name: &str) -> Result<PathBuf, String> {
-        let file = kept_file(&self.host.state_dir, name);
+        let file = cached_location_path(&self.host.state_dir, name);
         let known = async {
             loop {
                 if let Some(found) = self.unreachable.list().into_iter().find(|found| found.name == name) {
@@ -90,7 +90,7 @@ impl HostOpening {
         let id: Option<BackupId> = status.backup_id.and_then(|id| id.parse().ok());
         let id = id.ok_or_else(|| format!("{name} has no archive"))?;
         let size = status.size_bytes.and_then(|size| u64::try_from(size).ok()).unwrap_or(0);
-        let program = match self.host.program_elsewhere() {
+        let program = match self.host.host_program() {
             Some(program) => program.to_owned(),
             None => std::env::current_exe().map_err(|error| error.to_string())?,
         };
@@ -115,7 +115,7 @@ impl HostOpening {
                 ("systemd-run".into(), words.into_iter().chain([program]).collect())
             }
         };
-        let mut command = match self.host.program_elsewhere() {
+        let mut command = match self.host.host_program() {
             Some(_) => on_host(&first),
             None => std::process::Command::new(&first),
         };

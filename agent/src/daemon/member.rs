@@ -25,9 +25,9 @@ use lifeboat_master::host::last_comparison::LastComparison;
 use lifeboat_master::host::space::{FileSystemSpace, read_space};
 use lifeboat_master::host::tools::{EtcdMinorVersion, read_tool_versions};
 use lifeboat_master::node::{directories_of, version_of_stopped};
-use lifeboat_process::api_error::api_words;
+use lifeboat_process::api_error::describe_api_error;
 use lifeboat_restore::file::outcome::read_last_restore;
-use lifeboat_restore::file::waiting::find_waiting;
+use lifeboat_restore::file::waiting::find_pending_operation;
 use lifeboat_restore::objects::reports::{RestoreHistory, read_history};
 use lifeboat_restore::objects::unreachable::UnreachableLocations;
 use serde_json::json;
@@ -132,7 +132,7 @@ impl MemberKeeper {
             let history = restore_history_of(&options, &view);
             // Planned all the same, a restore of all masters would wait in vain for this one.
             let place = directories_of(&options.root, &view.discovery).ok();
-            let waiting = place.and_then(|place| find_waiting(&place).ok().flatten());
+            let waiting = place.and_then(|place| find_pending_operation(&place).ok().flatten());
             (view, history, waiting)
         });
         let (view, history, waiting) = read.await.unwrap_or_else(|_| {
@@ -228,7 +228,7 @@ impl MemberKeeper {
         let node = match tokio::time::timeout(NODE_DEADLINE, nodes.get_opt(name)).await {
             Ok(Ok(Some(node))) => Ok(node),
             Ok(Ok(None)) => Err("there is no Node of this name".to_owned()),
-            Ok(Err(error)) => Err(api_words(&error)),
+            Ok(Err(error)) => Err(describe_api_error(&error)),
             Err(_elapsed) => Err("no answer in time".to_owned()),
         };
         match node {

@@ -16,7 +16,7 @@ use lifeboat_archives::location::LocationOpener;
 use lifeboat_crds::event::EventReason;
 use lifeboat_crds::opening::{OpeningAnswer, OpeningRequest, permitted_user};
 use lifeboat_crds::{EtcdBackup, NodeName, label};
-use lifeboat_process::api_error::api_words;
+use lifeboat_process::api_error::describe_api_error;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
@@ -165,7 +165,7 @@ impl BackupOpener {
         };
         match timeout(EVENT_WITHIN, recorder.publish(&event, &backup.object_ref(&()))).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::warn!(error = api_words(&error), "the event was not published"),
+            Ok(Err(error)) => tracing::warn!(error = describe_api_error(&error), "the event was not published"),
             Err(_elapsed) => tracing::warn!("the event was not published in time"),
         }
     }

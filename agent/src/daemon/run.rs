@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, Client, ResourceExt};
-use lifeboat_process::api_error::api_words;
+use lifeboat_process::api_error::describe_api_error;
 use lifeboat_process::connection::{ConnectionError, connect};
 use lifeboat_process::health::serve_health;
 use lifeboat_process::signals::stop_on_signal;
@@ -204,7 +204,7 @@ impl AgentParts {
         let backups =
             BackupWorker::new(reporter.clone(), runner, opener.clone(), Arc::clone(&highest), Arc::clone(&metrics));
         let restore_disabled = if restore {
-            host_arguments.program_elsewhere().and_then(enter::entry_obstacle)
+            host_arguments.host_program().and_then(enter::entry_obstacle)
         } else {
             Some(RESTORE_DISABLED.to_owned())
         };
@@ -349,7 +349,7 @@ async fn fetch_cluster_uid(client: &Client, readiness: &AgentReadiness) -> Strin
                 Some(uid) => return uid,
                 None => "it has no UID".to_owned(),
             },
-            Ok(Err(error)) => api_words(&error),
+            Ok(Err(error)) => describe_api_error(&error),
             Err(_elapsed) => "no answer in time".to_owned(),
         };
         tracing::warn!(error = words, "waiting for namespace kube-system");

@@ -13,7 +13,7 @@ use kube::runtime::watcher::{Event, watcher};
 use kube::runtime::{WatchStreamExt, watcher::Config};
 use kube::{Api, Client, Resource, ResourceExt};
 use lifeboat_crds::{Assignment, NodeName};
-use lifeboat_process::api_error::watch_words;
+use lifeboat_process::api_error::describe_watch_error;
 use lifeboat_process::watch_backoff::watch_backoff;
 use serde::de::DeserializeOwned;
 use tokio::task::JoinSet;
@@ -80,7 +80,7 @@ pub async fn watch_assigned<K: AssignableResource, C: AssignmentWorker<K>>(
                 desk.see(event);
             }
             Err(error) => {
-                let words = watch_words(&error);
+                let words = describe_watch_error(&error);
                 // An API server that is away for long is one line.
                 if !std::mem::replace(&mut is_broken, true) {
                     tracing::warn!(need = ?K::NEED, error = words, "watch failed; it is begun again until it works");

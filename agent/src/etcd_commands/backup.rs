@@ -16,9 +16,9 @@ use lifeboat_crds::backup::VerificationLevel;
 use lifeboat_crds::manifest::ManifestObject;
 use lifeboat_etcd::error::EtcdError;
 use lifeboat_master::data_volume::identity::{ClusterEvidence, read_cluster_marks};
-use lifeboat_master::host::dated_name::{TIME, has_time, is_like, put_time};
+use lifeboat_master::host::dated_name::{TIME, has_time, insert_time, matches_dated_name};
 use lifeboat_master::host::shell_words::shell_path;
-use lifeboat_master::node::disused::disused_words;
+use lifeboat_master::node::disused::disused_etcd_message;
 use lifeboat_master::node::{LocalMaster, NodeArguments};
 use lifeboat_snapshot::{Content, Facts};
 use tokio_util::sync::CancellationToken;
@@ -142,7 +142,7 @@ pub async fn run(
     if !quiet {
         return Ok(print_report(out, output, &taken.words(), &taken)?);
     }
-    if let Some(words) = taken.alarm_words() {
+    if let Some(words) = taken.alarm_warning() {
         let _ = writeln!(std::io::stderr(), "lifeboat: {words}");
     }
     Ok(())
@@ -161,7 +161,7 @@ fn late(progress: &TaskProgress, limit: Duration) -> CommandError {
     ))
 }
 
-pub(super) fn name_of_now() -> String {
+pub(super) fn timestamped_name() -> String {
     Timestamp::now().strftime("%Y%m%d-%H%M%S").to_string()
 }
 
@@ -219,8 +219,8 @@ impl SnapshotFileTarget {
         directory_of(&self.pattern).unwrap_or(Path::new("."))
     }
 
-    fn is_like(&self, name: &OsStr) -> bool {
-        is_like(name, self.pattern.file_name().unwrap_or_default())
+    fn matches_dated_name(&self, name: &OsStr) -> bool {
+        matches_dated_name(name, self.pattern.file_name().unwrap_or_default())
     }
 
     /// Removes the oldest, by the times in their names, and never the one that was just made: a clock may have been
@@ -239,7 +239,7 @@ impl SnapshotFileTarget {
             .flatten()
             .filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_file()))
             .filter(|entry| Some(entry.file_name().as_os_str()) != made.file_name())
-            .filter(|entry| self.is_like(&entry.file_name()))
+            .filter(|entry| self.matches_dated_name(&entry.file_name()))
             .map(|entry| entry.path())
             .collect();
         others.sort_unstable();
@@ -289,7 +289,8 @@ fn with_time(file: &Path) -> String {
 /// Each backup that was killed has left a part of another name, full of the cluster's secrets: whoever makes the next
 /// one takes them away.
 fn remove_remnants_like(target: &SnapshotFileTarget) -> Result<(), CommandError> {
-    Ok(partial_file::remove_remnants(target.directory(), |name| target.is_like(name)).map_err(SaveError::File)?)
+    Ok(partial_file::remove_remnants(target.directory(), |name| target.matches_dated_name(name))
+        .map_err(SaveError::File)?)
 }
 
 async fn save_file(
@@ -300,9 +301,9 @@ async fn save_file(
     cancel: &CancellationToken,
 ) -> Result<BackupReport, CommandError> {
     remove_remnants_like(&target)?;
-    let file = PathBuf::from(put_time(target.pattern.as_os_str(), &name_of_now()));
+    let file = PathBuf::from(insert_time(target.pattern.as_os_str(), &timestamped_name()));
     let client = node.client().await?;
-    if let Some(words) = disused_words(&client, node.discovery()).await {
+    if let Some(words) = disused_etcd_message(&client, node.discovery()).await {
         return Err(CommandError::Refused(words));
     }
     let Facts { size, file_sha256, content } = save_snapshot(&client, save, &file, progress, cancel).await?;

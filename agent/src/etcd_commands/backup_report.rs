@@ -48,7 +48,7 @@ pub struct BackupReport {
 
 impl BackupReport {
     /// What a restore from it brings along, and what to do about it now; nothing where etcd had no complaint.
-    pub fn alarm_words(&self) -> Option<String> {
+    pub fn alarm_warning(&self) -> Option<String> {
         (!self.alarms.is_empty()).then(|| {
             format!(
                 "etcd has raised the alarm {}, and the backup holds it: mend its cause, clear it with `etcdctl alarm \
@@ -73,7 +73,7 @@ impl BackupReport {
         };
         let (size, sha256) = (Quantity::human(self.size_bytes), &self.sha256);
         let removed: String = self.removed.iter().map(|file| format!("removed {}\n", file.display())).collect();
-        let alarms = self.alarm_words().map(|words| words + "\n").unwrap_or_default();
+        let alarms = self.alarm_warning().map(|words| words + "\n").unwrap_or_default();
         format!("{place}: {size}, revision {revision}, {proven}\nsha256 {sha256}\n{alarms}{removed}{more}\n")
     }
 }

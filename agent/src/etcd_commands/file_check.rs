@@ -8,14 +8,14 @@ use lifeboat_master::data_volume::shared_history::have_shared_history;
 use lifeboat_restore::file::error::FileRestoreError;
 
 use super::CommandError;
-use super::file_kind::{ForeignFile, find_foreign};
+use super::file_kind::{ForeignFile, identify_foreign_file};
 
 /// What stands for the UID of a cluster where there is none.
 const NO_CLUSTER: &str = "none";
 
 pub fn check_kind(file: &Path) -> Result<(), CommandError> {
     let unread = |error| CommandError::Refused(format!("{} cannot be read: {error}", file.display()));
-    match find_foreign(file).map_err(unread)? {
+    match identify_foreign_file(file).map_err(unread)? {
         Some(ForeignFile { kind: _, what, next }) => {
             Err(CommandError::Refused(format!("{} is {what}: {next}", file.display())))
         }

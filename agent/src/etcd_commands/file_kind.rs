@@ -66,7 +66,7 @@ impl ForeignFile {
 }
 
 /// Says what a file is; nothing of one that begins as a database of etcd does.
-pub(super) fn find_foreign(path: &Path) -> io::Result<Option<ForeignFile>> {
+pub(super) fn identify_foreign_file(path: &Path) -> io::Result<Option<ForeignFile>> {
     let metadata = std::fs::metadata(path)?;
     if metadata.is_dir() {
         return Ok(Some(of_directory(path)));
@@ -403,12 +403,12 @@ mod tests {
     #[test]
     fn a_directory_is_told_with_the_database_in_it_and_a_pipe_is_not_opened() {
         let dir = tempfile::tempdir().unwrap();
-        assert_eq!(find_foreign(dir.path()).unwrap().unwrap().what, "a directory");
+        assert_eq!(identify_foreign_file(dir.path()).unwrap().unwrap().what, "a directory");
         std::fs::create_dir_all(dir.path().join("member/snap")).unwrap();
         std::fs::write(dir.path().join("member/snap/db"), "x").unwrap();
-        assert!(find_foreign(dir.path()).unwrap().unwrap().next.contains("member/snap/db"));
+        assert!(identify_foreign_file(dir.path()).unwrap().unwrap().next.contains("member/snap/db"));
         let pipe = dir.path().join("pipe");
         rustix::fs::mknodat(rustix::fs::CWD, &pipe, rustix::fs::FileType::Fifo, 0o600.into(), 0).unwrap();
-        assert!(find_foreign(&pipe).unwrap().unwrap().what.contains("pipe"));
+        assert!(identify_foreign_file(&pipe).unwrap().unwrap().what.contains("pipe"));
     }
 }

@@ -20,7 +20,7 @@ const KUBELET: &str = "kubelet";
 /// before the other masters are ready. It follows copies too, whatever they are called (kubernetes#129364).
 pub(super) fn check_not_followed(node: &LocalMaster) -> Result<(), CommandError> {
     let root = &node.options.root;
-    if node.is_obeyed() || !root.is_host() {
+    if node.reads_control_files() || !root.is_host() {
         return Ok(());
     }
     let followed = read_facts(root, None);

@@ -24,7 +24,7 @@ use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 
 use super::CommandError;
-use super::file_kind::{FileKind, find_foreign};
+use super::file_kind::{FileKind, identify_foreign_file};
 use super::output::{OutputFormat, ProgressLine, print_report};
 
 /// Versions of keys that are counted in one pass over the file, so that memory does not grow with it.
@@ -149,7 +149,7 @@ fn inspect(path: &Path, stop: &AtomicBool) -> Result<(InspectedFile, Option<Stri
         size_bytes,
         content: None,
     };
-    if let Some(foreign) = find_foreign(path).map_err(unread)? {
+    if let Some(foreign) = identify_foreign_file(path).map_err(unread)? {
         return Ok((told(foreign.kind, foreign.what), Some(foreign.next)));
     }
     let (mut line, mut done) = (ProgressLine::default(), 0);

@@ -15,7 +15,7 @@ use super::CommandError;
 
 /// Writes down that the order which lies here was followed, where its file was taken and new data made since; else
 /// nothing.
-pub(super) fn write_down(place: &EtcdDirectories) -> Result<(), CommandError> {
+pub(super) fn record_kublr_restore(place: &EtcdDirectories) -> Result<(), CommandError> {
     let Some(restored) = restored_since_order(place).ok().flatten() else { return Ok(()) };
     let order = read_order(&place.order())?;
     let digest = digest_of(&order, &place.order())?;
@@ -64,7 +64,7 @@ mod tests {
         }))
         .unwrap();
         let result = || FileRestoreResult::read(&place.result()).unwrap();
-        write_down(&place).unwrap();
+        record_kublr_restore(&place).unwrap();
         std::fs::create_dir(place.member()).unwrap();
         std::fs::write(place.order(), FileOrderDocument::unsigned(order).to_bytes().unwrap()).unwrap();
         let ordered = |ago: Duration| {
@@ -73,15 +73,15 @@ mod tests {
         };
         std::fs::write(place.restore_db(), "").unwrap();
         ordered(Duration::from_secs(9));
-        write_down(&place).unwrap();
+        record_kublr_restore(&place).unwrap();
         assert_eq!(result(), None, "it still waits");
         std::fs::remove_file(place.restore_db()).unwrap();
-        write_down(&place).unwrap();
+        record_kublr_restore(&place).unwrap();
         let found = result().unwrap();
         assert!(found.state == FileRestorePhase::Restored && found.code.is_some() && found.after_start.is_none());
         let settled = FileRestoreResult { after_start: Some("etcd serves".to_owned()), ..found };
         settled.write(&place.result()).unwrap();
-        write_down(&place).unwrap();
+        record_kublr_restore(&place).unwrap();
         assert_eq!(result(), Some(settled));
         std::fs::remove_file(place.result()).unwrap();
         std::fs::File::options()
@@ -90,7 +90,7 @@ mod tests {
             .unwrap()
             .set_modified(SystemTime::now() + Duration::from_secs(60))
             .unwrap();
-        write_down(&place).unwrap();
+        record_kublr_restore(&place).unwrap();
         assert_eq!(result(), None, "the file was taken away unused");
     }
 }

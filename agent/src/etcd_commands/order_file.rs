@@ -86,7 +86,7 @@ impl OrderFile {
     }
 
     /// Takes that back: an order that no master follows would only be in the way.
-    pub(super) fn take_back(&self) -> Result<(), CommandError> {
+    pub(super) fn withdraw(&self) -> Result<(), CommandError> {
         let Some(path) = self.path.as_ref().filter(|_| self.is_new) else { return Ok(()) };
         match &self.aside {
             Some(aside) => Ok(std::fs::rename(aside, path).map_err(FileRestoreError::disk("put back", path))?),

@@ -16,7 +16,7 @@ use lifeboat_master::host::encoding::decode_text;
 use lifeboat_master::host::static_pod::parse_static_pod;
 use lifeboat_master::node::{LocalMaster, NodeArguments};
 use lifeboat_restore::file::error::FileRestoreError;
-use lifeboat_restore::file::journal::find_begun;
+use lifeboat_restore::file::journal::find_unfinished_exchange;
 use lifeboat_restore::member::quorum::{client_urls, guess_client_urls};
 use serde::Serialize;
 
@@ -151,7 +151,7 @@ fn check_nothing_is_pending(place: &EtcdDirectories, is_install: bool) -> Result
             path.display()
         )));
     }
-    if find_begun(place)?.is_some() {
+    if find_unfinished_exchange(place)?.is_some() {
         return Err(CommandError::Refused(
             "a restore was begun here and is not over: see `lifeboat etcd restore --status`".into(),
         ));

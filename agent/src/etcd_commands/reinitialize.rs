@@ -13,19 +13,19 @@ use lifeboat_master::data_volume::member_run::{HOST, open_runs};
 use lifeboat_master::node::{LocalMaster, NodeArguments};
 use lifeboat_protocol::file::PendingRestore;
 use lifeboat_restore::file::perform::read_pending;
-use lifeboat_restore::host_restores::site::find_site;
+use lifeboat_restore::host_restores::restore_host::discover_restore_host;
 use lifeboat_restore::member::beginning::{MemberRunAuthor, begin_member_run};
 use lifeboat_restore::member::command::{
-    answer_to_command, done_lately, give_command, is_given, see_voting, wait_a_moment,
+    answer_to_command, find_recent_result, is_given, wait_a_moment, wait_until_voting, write_command,
 };
-use lifeboat_restore::member::survey::look_around;
+use lifeboat_restore::member::survey::survey_member;
 use serde::Serialize;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::CommandError;
 use super::output::{OutputFormat, print_report};
-use super::restore::pending_words;
+use super::restore::describe_pending_restore;
 
 /// Flags of `etcd reinitialize`.
 #[derive(Debug, clap::Args)]
@@ -76,12 +76,12 @@ pub async fn run(
     if !again
         && let Ok(place) = node.place()
         && !is_under_way(&place)?
-        && let Some(done) = done_lately(&node, &place).await
+        && let Some(done) = find_recent_result(&node, &place).await
     {
         let words = format!("{} (nothing was done now; --again repeats it)\n", in_words(&done));
         return Ok(print_report(out, output, &words, &done)?);
     }
-    if !node.is_obeyed() {
+    if !node.reads_control_files() {
         let deadline = wait.then(|| Instant::now() + Duration::from_secs(timeout));
         return without_supervisor(given, endpoints, deadline, (output, out), cancel).await;
     }
@@ -89,21 +89,24 @@ pub async fn run(
     // It would wait behind the restore, and be obeyed in the moment in which somebody takes that back.
     let next = read_pending(&place)?;
     if next != PendingRestore::Nothing {
-        return Err(CommandError::Refused(format!("a restore comes first: {}", pending_words(&node, &place, next))));
+        return Err(CommandError::Refused(format!(
+            "a restore comes first: {}",
+            describe_pending_restore(&node, &place, next)
+        )));
     }
     let path = place.command();
     let busy = || CommandError::Refused(format!("{} is there already: a command is being done", path.display()));
     let is_supervised = node.discovery().is_supervised;
     if !is_supervised && !is_given(&place) {
         // Lifeboat's supervisor asks the others itself, and refuses; whether another pod does, nobody knows.
-        let objections = look_around(&node, &place, endpoints.clone()).await.objections(&place, no_quorum_check);
+        let objections = survey_member(&node, &place, endpoints.clone()).await.objections(&place, no_quorum_check);
         if !objections.is_empty() {
             return Err(CommandError::Refused(objections.join("; ")));
         }
     }
     let begun = Timestamp::now();
     // Given again, it is waited for further.
-    if !give_command(&place, &endpoints)? && !wait {
+    if !write_command(&place, &endpoints)? && !wait {
         return Err(busy());
     }
     if !wait {
@@ -144,7 +147,7 @@ pub async fn run(
         CommandOutcome::Done | CommandOutcome::Running => Ok(()),
         CommandOutcome::Refused => Err(CommandError::Refused(result.message)),
         CommandOutcome::Failed => Err(CommandError::Failed(result.message)),
-        CommandOutcome::Answered => Ok(see_voting(&node, deadline, cancel).await?),
+        CommandOutcome::Answered => Ok(wait_until_voting(&node, deadline, cancel).await?),
     }
 }
 
@@ -164,7 +167,7 @@ async fn without_supervisor(
     (output, out): (OutputFormat, &mut (dyn Write + Send)),
     cancel: &CancellationToken,
 ) -> Result<(), CommandError> {
-    let site = find_site(given).await?;
+    let site = discover_restore_host(given).await?;
     let name = site.name.as_str();
     let begun = Timestamp::now();
     let open = open_runs(&site.lifeboat())?.into_iter().next();

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
 use jiff::Timestamp;
-use lifeboat_master::data_volume::layout::EtcdDirectories;
-use lifeboat_master::data_volume::standstill::{DatabaseLock, lock_node};
+use lifeboat_master::data_volume::exclusive_access::{DatabaseLock, lock_node};
+use lifeboat_master::data_volume::layout::{EtcdDirectories, MemberAddress};
 use lifeboat_master::host::crashsafe::{self, sync_directory};
 use lifeboat_master::host::discovery::Platform;
 use lifeboat_master::host::shell_words::{shell_path, shell_word};
@@ -15,8 +15,8 @@ use lifeboat_master::host::stop_flag::StopFlag;
 use lifeboat_master::host::tools::EtcdMinorVersion;
 use lifeboat_master::node::{LocalMaster, NodeArguments};
 use lifeboat_protocol::file::PendingRestore;
-use lifeboat_restore::file::journal::{find_kept, forget_unused};
-use lifeboat_restore::file::order::{FileOrder, OrderMember, short_code};
+use lifeboat_restore::file::journal::{find_kept_data, remove_unused_staging};
+use lifeboat_restore::file::order::{FileOrder, short_code};
 use lifeboat_restore::file::outcome::{FileRestorePhase, FileRestoreResult};
 use lifeboat_restore::file::peer_url::parse_peer_url;
 use lifeboat_restore::file::perform::{
@@ -29,7 +29,7 @@ use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 
 use super::CommandError;
-use super::kublr_result::write_down;
+use super::kublr_result::record_kublr_restore;
 use super::output::{OutputFormat, print_report};
 use super::staging::{StagedRestore, StagingRequest, prove_stopped, stage_file};
 use crate::etcd_pod::after_start::settle_after_start;
@@ -62,7 +62,7 @@ pub struct EtcdRestoreArguments {
     /// A member of the new cluster, where the list in the file is no longer right; once for each master.
     #[arg(long = "member", value_name = "NAME=PEERURL", requires = "file", conflicts_with = "order",
         value_parser = parse_member)]
-    members: Vec<OrderMember>,
+    members: Vec<MemberAddress>,
     /// A member of the file that is gone for good, or has another name now; one without a name by its peer URL. May be
     /// given several times.
     #[arg(long, value_name = "NAME", requires = "file", conflicts_with = "order")]
@@ -89,11 +89,11 @@ pub struct EtcdRestoreArguments {
     node: NodeArguments,
 }
 
-pub fn parse_member(text: &str) -> Result<OrderMember, String> {
+pub fn parse_member(text: &str) -> Result<MemberAddress, String> {
     let how = || "write it as NAME=https://HOST:2380, once for each master".to_owned();
     let (name, urls) = text.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or_else(how)?;
     let peer_urls = urls.split(',').map(parse_peer_url).collect::<Result<_, _>>().map_err(|_| how())?;
-    Ok(OrderMember { name: name.to_owned(), peer_urls })
+    Ok(MemberAddress { name: name.to_owned(), peer_urls })
 }
 
 /// How a node stands.
@@ -123,7 +123,7 @@ pub(super) struct FileRestoreReport {
     /// The order's file, where it was minted now.
     order_file: Option<PathBuf>,
     volume: PathBuf,
-    members: Vec<OrderMember>,
+    members: Vec<MemberAddress>,
     cluster_id: Option<String>,
     revision: Option<i64>,
     remarks: Vec<String>,
@@ -143,7 +143,7 @@ pub async fn run(
     if arguments.after_start {
         let place = node.place()?;
         if node.discovery().platform == Platform::Kublr && !node.discovery().is_supervised {
-            write_down(&place)?;
+            record_kublr_restore(&place)?;
         }
         let (result, room) = settle_after_start(&node.client().await?, node.discovery().quota, &place.result()).await?;
         let words = result.after_start.unwrap_or_default() + "\n";
@@ -201,11 +201,12 @@ fn run_blocking(
             let proven = check_same(arguments, file, node, &place, stop)?;
             go_on(arguments, node, &place, &lock, Some(proven), stop)
         }
-        (Some(_), true) => {
-            Err(CommandError::Refused(format!("nothing is staged anew: {}", pending_words(node, &place, next))))
-        }
+        (Some(_), true) => Err(CommandError::Refused(format!(
+            "nothing is staged anew: {}",
+            describe_pending_restore(node, &place, next)
+        ))),
         (None, true) => go_on(arguments, node, &place, &lock, None, stop),
-        (None, false) => Err(CommandError::Refused(pending_words(node, &place, next))),
+        (None, false) => Err(CommandError::Refused(describe_pending_restore(node, &place, next))),
     }
 }
 
@@ -226,7 +227,7 @@ fn followed_order(place: &EtcdDirectories) -> Option<FileOrder> {
     FollowedRestore::read(place).ok()?.order.ok()
 }
 
-pub(super) fn pending_words(node: &LocalMaster, place: &EtcdDirectories, next: PendingRestore) -> String {
+pub(super) fn describe_pending_restore(node: &LocalMaster, place: &EtcdDirectories, next: PendingRestore) -> String {
     let order = followed_order(place).and_then(|order| order.digest().ok());
     let code = order.map(|digest| format!(", order {}", short_code(&digest))).unwrap_or_default();
     let (perform, abort) = (node.restore_command("--perform"), node.restore_command("--abort"));
@@ -237,7 +238,7 @@ pub(super) fn pending_words(node: &LocalMaster, place: &EtcdDirectories, next: P
             format!("a restore failed, and no etcd is started here until `{abort}`, or a new --file")
         }
         PendingRestore::Held => format!("a restore failed; start no etcd here before `{abort}`, or a new --file"),
-        PendingRestore::Staged if node.is_obeyed() => format!(
+        PendingRestore::Staged if node.reads_control_files() => format!(
             "a restore is staged{code}; the next start of etcd does it, at once where its pod is held, or \
              `{perform}`; `{abort}` takes it back"
         ),
@@ -324,7 +325,7 @@ fn check_same(
     {
         return Err(other("order"));
     }
-    let is_member = |member: &OrderMember| pending.members.iter().any(|other| other.name == member.name);
+    let is_member = |member: &MemberAddress| pending.members.iter().any(|other| other.name == member.name);
     if !arguments.members.is_empty()
         && (arguments.members.len() != pending.members.len() || !arguments.members.iter().all(is_member))
     {
@@ -342,7 +343,7 @@ fn check_obeyed(node: &LocalMaster, is_performed: bool) -> Result<(), CommandErr
     if is_performed {
         return Ok(());
     }
-    if !node.is_obeyed() {
+    if !node.reads_control_files() {
         return Err(CommandError::Refused(
             "etcd's pod on this master does not look for restore.db: restore now with --perform, or run `lifeboat \
              etcd-pod install` first"
@@ -448,7 +449,7 @@ fn report(state: FileRestoreState, place: &EtcdDirectories, order: Option<&FileO
         cluster_id: order.map(|order| order.cluster_id().to_string()),
         revision: order.map(|order| order.bump_to),
         remarks: Vec::new(),
-        kept: find_kept(place).unwrap_or_default(),
+        kept: find_kept_data(place).unwrap_or_default(),
         last_result: FileRestoreResult::read(&place.result()).ok().flatten(),
     }
 }
@@ -479,7 +480,7 @@ fn go_on(
     };
     // Whatever it was, something was changed or begun by now: this is no refusal.
     let next = read_pending(place)?;
-    let stands = format!("{}\n", pending_words(node, place, next));
+    let stands = format!("{}\n", describe_pending_restore(node, place, next));
     Ok(FileRestoreAnswer {
         words: stands,
         report: report(stand_of(next), place, order.as_ref()),
@@ -490,7 +491,7 @@ fn go_on(
 fn abort(node: &LocalMaster, place: &EtcdDirectories, next: PendingRestore) -> Result<FileRestoreAnswer, CommandError> {
     match next {
         PendingRestore::Nothing | PendingRestore::Exchanging => {
-            return Err(CommandError::Refused(pending_words(node, place, next)));
+            return Err(CommandError::Refused(describe_pending_restore(node, place, next)));
         }
         PendingRestore::Held | PendingRestore::Staged => {}
     }
@@ -506,7 +507,7 @@ fn abort(node: &LocalMaster, place: &EtcdDirectories, next: PendingRestore) -> R
         ..FileRestoreResult::begun(FileRestorePhase::Aborted, message, now)
     };
     result.write(&place.result())?;
-    forget_unused(place)?;
+    remove_unused_staging(place)?;
     let warning = if was_failed {
         "\nThe restore had failed here. If other masters were restored, this one does not belong to their cluster \
          any more: restore it too, or have it join them with `lifeboat etcd reinitialize`."
@@ -521,7 +522,7 @@ fn show(node: &LocalMaster, place: &EtcdDirectories) -> Result<FileRestoreAnswer
     let next = read_pending(place)?;
     let order = if next == PendingRestore::Nothing { None } else { followed_order(place) };
     let report = report(stand_of(next), place, order.as_ref());
-    let mut words = pending_words(node, place, next) + "\n";
+    let mut words = describe_pending_restore(node, place, next) + "\n";
     if let Some(result) = &report.last_result {
         let code = result.code.as_ref().map(|code| format!(" (order {code})")).unwrap_or_default();
         let _ = writeln!(words, "last: {:?}{code}, {}: {}", result.state, result.start_time, result.message);

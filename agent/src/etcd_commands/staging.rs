@@ -7,21 +7,23 @@ use std::sync::atomic::AtomicBool;
 
 use jiff::Timestamp;
 use lifeboat_archives::archives::read_manifest_beside;
-use lifeboat_archives::manifest::alarms::alarm_words_of_file;
+use lifeboat_archives::manifest::alarms::file_alarm_warning;
 use lifeboat_archives::partial_file::PartialFile;
 use lifeboat_archives::snapshot_file::SaveError;
-use lifeboat_etcd::quota::warn_near;
-use lifeboat_master::data_volume::directories::check_places;
-use lifeboat_master::data_volume::layout::{EtcdDirectories, PRIVATE};
+use lifeboat_etcd::quota::quota_warning;
+use lifeboat_master::data_volume::directories::check_exchangeable;
+use lifeboat_master::data_volume::exclusive_access::{
+    DatabaseLock, check_no_open_files, find_listening_address, lock_database,
+};
+use lifeboat_master::data_volume::layout::{EtcdDirectories, MemberAddress, PRIVATE};
 use lifeboat_master::data_volume::new_data::{DataOwner, check_space};
-use lifeboat_master::data_volume::standstill::{DatabaseLock, check_no_open_files, find_answering, lock_database};
 use lifeboat_master::host::crashsafe::{self, sync_directory};
 use lifeboat_master::host::shell_words::shell_path;
 use lifeboat_master::host::tools::{EtcdMinorVersion, find_restore_tool};
 use lifeboat_master::node::LocalMaster;
 use lifeboat_restore::file::error::FileRestoreError;
-use lifeboat_restore::file::members::{MemberList, MemberSources};
-use lifeboat_restore::file::order::{FileOrder, FileOrderDocument, FileOrderInput, OrderMember, mint_order};
+use lifeboat_restore::file::members::{MemberSources, StoredMembership};
+use lifeboat_restore::file::order::{FileOrder, FileOrderDocument, FileOrderInput, create_order};
 use lifeboat_restore::file::perform::{digest_of, read_order};
 use lifeboat_restore::file::proof::{ProvenSnapshot, prove_database, prove_kept_file};
 use lifeboat_restore::file::tool_version::decide_tool;
@@ -30,7 +32,7 @@ use lifeboat_snapshot::Database;
 use rustix::fs::{Access, AtFlags, CWD, accessat};
 
 use super::CommandError;
-use super::backup::name_of_now;
+use super::backup::timestamped_name;
 use super::file_check::{check_cluster, check_kind};
 use super::followed_manifests::check_not_followed;
 use super::order_file::{OrderFile, was_followed};
@@ -42,7 +44,7 @@ pub struct StagingRequest<'w> {
     pub skip_hash_check: bool,
     /// The order, where another master minted it.
     pub order: Option<&'w Path>,
-    pub members: &'w [OrderMember],
+    pub members: &'w [MemberAddress],
     /// Members of the file that are gone, by name or peer URL.
     pub lost: &'w [String],
     pub replace_order: bool,
@@ -69,7 +71,7 @@ pub fn prove_stopped(node: &LocalMaster, place: &EtcdDirectories) -> Result<Opti
     check_not_followed(node)?;
     let lock = lock_database(&place.database())?;
     check_no_open_files(place)?;
-    if let Some(address) = find_answering(&node.addresses()) {
+    if let Some(address) = find_listening_address(&node.addresses()) {
         return Err(CommandError::Refused(format!(
             "something answers at {address}: stop etcd and the API server on this node first, and keep them stopped \
              until every master is ready"
@@ -107,7 +109,7 @@ fn check_outlasts(file: &Path, place: &EtcdDirectories) -> Result<(), CommandErr
          /root/etcd-{}.db` first, and restore from that copy",
         file.display(),
         shell_path(file),
-        name_of_now(),
+        timestamped_name(),
     )))
 }
 
@@ -137,13 +139,13 @@ pub fn stage_file(
         check_order_fits(file)?;
     }
     let _stopped = prove_stopped(node, place)?;
-    check_places(place)?;
+    check_exchangeable(place)?;
     let size = std::fs::metadata(file).map_err(FileRestoreError::disk("opened", file))?.len();
     // The file itself, and the data made of it.
     check_space(place, size.saturating_mul(2))?;
     let found = node.discovery();
     let mut remarks = found.not_covered.clone();
-    remarks.extend(warn_near(size, found.quota));
+    remarks.extend(quota_warning(size, found.quota));
     let partial = PartialFile::make(&place.restore_db()).map_err(SaveError::File)?;
     let (mut line, mut done) = (ProgressLine::default(), 0);
     // An order holds the SHA-256 of the snapshot that was made of the file elsewhere.
@@ -159,7 +161,7 @@ pub fn stage_file(
     }
     let proven = kept.proven;
     check_cluster(file, place, *other_cluster)?;
-    remarks.extend(alarm_words_of_file(&proven.database));
+    remarks.extend(file_alarm_warning(&proven.database));
     let beside = match order {
         Some(path) if !path.exists() => {
             return Err(CommandError::Refused(format!("{} cannot be read: there is no such file", path.display())));
@@ -190,7 +192,7 @@ pub fn stage_file(
         )
     })?;
     let etcd = decide_tool(order.snapshot.etcd, Some(known)).map_err(FileRestoreError::Version)?;
-    if !node.is_obeyed() {
+    if !node.reads_control_files() {
         find_restore_tool(&node.tools_dir, etcd).map_err(FileRestoreError::NoTool)?;
     }
     let bytes = FileOrderDocument::unsigned(order.clone())
@@ -218,12 +220,12 @@ fn mint_here(
     });
     let served = highest_served(&node.state_dir, place).map_err(|error| CommandError::Failed(error.to_string()))?;
     let once = manifest.as_ref().and_then(|manifest| manifest.snapshot.highest_revision_seen);
-    let of_file = MemberList::read(&proven.database, manifest.as_ref());
-    let here = live.map(|live| MemberList::read(live, None));
+    let of_file = StoredMembership::read(&proven.database, manifest.as_ref());
+    let here = live.map(|live| StoredMembership::read(live, None));
     let (named, lost) = (wanted.members, wanted.lost);
     let begins_alone = node.discovery().initial_cluster.len() <= 1;
     let sources = MemberSources { file: &of_file, here: here.as_ref(), named, lost, own: &place.own, begins_alone };
-    let order = mint_order(&FileOrderInput {
+    let order = create_order(&FileOrderInput {
         sha256: proven.sha256,
         size: proven.size,
         database: &proven.database,
@@ -247,7 +249,7 @@ fn publish(
     let staged = put(place, partial, order);
     let is_staged = place.restore_db().metadata().map(|metadata| metadata.ino()).ok() == own;
     if staged.is_err() && !is_staged {
-        beside.take_back()?;
+        beside.withdraw()?;
     }
     staged
 }

@@ -74,13 +74,13 @@ pub(super) struct EtcdReport {
     db_size_bytes: u64,
     db_size_in_use_bytes: u64,
     alarms: Vec<String>,
-    members: Vec<EtcdMemberReport>,
+    members: Vec<MemberJson>,
 }
 
 #[derive(Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "EtcdMember")]
-pub(super) struct EtcdMemberReport {
+pub(super) struct MemberJson {
     id: String,
     name: String,
     peer_urls: Vec<String>,
@@ -177,7 +177,7 @@ fn shown(status: &MemberStatus) -> EtcdReport {
         members: status
             .members
             .iter()
-            .map(|member| EtcdMemberReport {
+            .map(|member| MemberJson {
                 id: member.id.to_string(),
                 name: member.name.clone(),
                 peer_urls: member.peer_urls.clone(),

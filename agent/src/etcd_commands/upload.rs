@@ -12,7 +12,7 @@ use lifeboat_archives::archives::ArchiveError;
 use lifeboat_archives::archives::file::{LocationFile, StoreKeyArguments};
 use lifeboat_archives::backup::{BackupAttempt, BackupError, BackupLocationOpener, BackupRunner, OpenedLocation};
 use lifeboat_archives::keyring::Keyring;
-use lifeboat_archives::location::ownership::{Ownership, OwnershipClaim, OwnershipError};
+use lifeboat_archives::location::ownership::{OwnershipChecker, OwnershipClaim, OwnershipError};
 use lifeboat_crds::backup::{ArchiveFacts, EtcdBackupSpec};
 use lifeboat_crds::manifest::ManifestObject;
 use lifeboat_crds::reference::ObjectName;
@@ -107,7 +107,7 @@ pub async fn upload_backup(
         node.discovery().name.clone().unwrap_or_else(|| rustix::system::uname().nodename().to_string_lossy().into());
     if arguments.join_owners {
         let ownership =
-            Ownership { store: store.as_ref(), cluster: &cluster_uid, me: &host_id, patience: PATIENCE, cancel };
+            OwnershipChecker { store: store.as_ref(), cluster: &cluster_uid, me: &host_id, patience: PATIENCE, cancel };
         join(&ownership).await.map_err(|error| Box::new(BackupError::from(error)))?;
     }
     // Not the agent's, which it empties at its start.
@@ -190,7 +190,7 @@ fn share_spool(path: &Path) -> Result<File, CommandError> {
     Ok(directory)
 }
 
-async fn join(ownership: &Ownership<'_>) -> Result<(), OwnershipError> {
+async fn join(ownership: &OwnershipChecker<'_>) -> Result<(), OwnershipError> {
     match ownership.check().await {
         Err(OwnershipError::OwnedByAnother(others)) => {
             let claim = OwnershipClaim { masters: others.owner.hosts, take_over: Some(ownership.cluster.to_owned()) };

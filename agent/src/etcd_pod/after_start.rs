@@ -5,7 +5,7 @@ use std::path::Path;
 
 use lifeboat_etcd::client::MemberClient;
 use lifeboat_etcd::error::EtcdError;
-use lifeboat_etcd::quota::{ReclaimedSpace, is_brought, make_room};
+use lifeboat_etcd::quota::{ReclaimedSpace, is_inherited_alarm, reclaim_space};
 use lifeboat_etcd::status::{EtcdAlarm, fetch_member};
 use lifeboat_master::host::crashsafe::FileWriteError;
 use lifeboat_restore::file::outcome::{FileRestorePhase, FileRestoreResult};
@@ -28,7 +28,7 @@ pub enum AfterStartError {
 }
 
 /// The last restore from a file, where it was done and etcd was not looked after since.
-pub fn read_unsettled(path: &Path) -> Option<FileRestoreResult> {
+pub fn read_unsettled_restore(path: &Path) -> Option<FileRestoreResult> {
     let result = FileRestoreResult::read(path).ok().flatten()?;
     (result.state == FileRestorePhase::Restored && result.after_start.is_none()).then_some(result)
 }
@@ -53,11 +53,11 @@ pub async fn settle_after_start(
     }
     // etcd names no member where it cannot tell whose data is wrong, so this one looks like the snapshot's, which went
     // the first time.
-    let is_corrupt = |alarm: &EtcdAlarm| alarm.kind == "CORRUPT" && is_brought(alarm, &status.members);
+    let is_corrupt = |alarm: &EtcdAlarm| alarm.kind == "CORRUPT" && is_inherited_alarm(alarm, &status.members);
     if result.after_start.is_some() && status.alarms.iter().any(is_corrupt) {
         return Err(AfterStartError::RaisedSince);
     }
-    let room = make_room(client, quota).await?;
+    let room = reclaim_space(client, quota).await?;
     result.after_start = Some(format!("etcd serves; {}", room.words()));
     result.write(path)?;
     Ok((result, room))
@@ -89,9 +89,9 @@ mod tests {
         assert!(matches!(settle_after_start(&client, None, &path).await, Err(AfterStartError::OtherCluster { .. })));
         assert!(!server.fill(1, 1_000).await, "another's data is left alone");
         of(&server.status().await.cluster_id.to_string()).write(&path).unwrap();
-        assert!(read_unsettled(&path).is_some());
+        assert!(read_unsettled_restore(&path).is_some());
         let after = settle_after_start(&client, None, &path).await.unwrap().0.after_start.unwrap();
-        assert!(after.contains("CORRUPT") && read_unsettled(&path).is_none(), "{after}");
+        assert!(after.contains("CORRUPT") && read_unsettled_restore(&path).is_none(), "{after}");
         assert!(server.fill(1, 1_000).await);
         settle_after_start(&client, None, &path).await.unwrap();
         // The members of the new cluster differ, and etcd cannot tell which is right.

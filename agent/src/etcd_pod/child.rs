@@ -15,22 +15,22 @@ use super::settings::SupervisorSettings;
 use super::work::{REINITIALIZE, may_start, write_command_result};
 
 #[derive(Debug)]
-pub enum ChildOrder {
+pub enum ChildCommand {
     Stop,
     Start(Vec<OsString>),
 }
 
 /// An order, and who waits until it is carried out.
-pub type PlacedOrder = (ChildOrder, oneshot::Sender<()>);
+pub type PendingChildCommand = (ChildCommand, oneshot::Sender<()>);
 
 #[derive(Clone, Debug)]
 pub struct ChildHandle {
     pub runs: Rc<Cell<bool>>,
-    pub orders: mpsc::Sender<PlacedOrder>,
+    pub orders: mpsc::Sender<PendingChildCommand>,
 }
 
 impl ChildHandle {
-    async fn order(&self, order: ChildOrder) -> Result<(), String> {
+    async fn order(&self, order: ChildCommand) -> Result<(), String> {
         let ended = |()| "the supervisor ends".to_owned();
         let (done, carried_out) = oneshot::channel();
         self.orders.send((order, done)).await.map_err(|_| ended(()))?;
@@ -68,12 +68,12 @@ impl EtcdControl for SupervisedEtcd<'_> {
     }
 
     async fn stop(&self) -> Result<(), String> {
-        self.child.order(ChildOrder::Stop).await
+        self.child.order(ChildCommand::Stop).await
     }
 
     async fn start_etcd(&self) -> Result<(), String> {
         let members = self.members.borrow().clone().ok_or("the members are not known")?;
-        self.child.order(ChildOrder::Start(self.settings.joining(&members))).await
+        self.child.order(ChildCommand::Start(self.settings.joining(&members))).await
     }
 
     /// The kubelet does.
@@ -86,7 +86,7 @@ impl EtcdControl for SupervisedEtcd<'_> {
         if self.child.runs.get() || !may_start(self.settings) {
             return Ok(());
         }
-        self.child.order(ChildOrder::Start(self.settings.line.clone())).await
+        self.child.order(ChildCommand::Start(self.settings.line.clone())).await
     }
 
     fn tell(&self, words: &str) {

@@ -5,7 +5,7 @@ use std::io::{self, Read};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::Path;
 
-use lifeboat_master::host::missing::if_there;
+use lifeboat_master::host::optional_file::none_if_missing;
 use rustix::fs::OFlags;
 
 /// More than any command; the rest is not read.
@@ -23,7 +23,7 @@ pub enum CommandFileContent {
 }
 
 pub fn read_command(path: &Path) -> io::Result<CommandFileContent> {
-    let Some(metadata) = if_there(path.symlink_metadata())? else { return Ok(CommandFileContent::Nothing) };
+    let Some(metadata) = none_if_missing(path.symlink_metadata())? else { return Ok(CommandFileContent::Nothing) };
     let refused = |words: &str| Ok(CommandFileContent::Refused { content: String::new(), words: words.to_owned() });
     if !metadata.is_file() {
         return refused("it is no regular file");

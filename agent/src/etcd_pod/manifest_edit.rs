@@ -85,7 +85,7 @@ pub fn remove_supervisor(text: &str) -> Result<String, String> {
         return Err("the supervisor is not in the manifest".to_owned());
     }
     let kept = text.split_inclusive('\n').filter(|line| !line.trim_end().ends_with(MARK.trim_start()));
-    let rest: String = kept.map(|line| probes::as_before(line, INSTEAD_OF)).collect();
+    let rest: String = kept.map(|line| probes::restore_probes(line, INSTEAD_OF)).collect();
     let pod = parse_static_pod(&rest).map_err(|error| format!("what is left is no manifest: {error}"))?;
     match pod.container_running("etcd") {
         Some(container) if !container.is_supervised() => Ok(rest),

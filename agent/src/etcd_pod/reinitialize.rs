@@ -14,7 +14,7 @@ use lifeboat_master::data_volume::layout::EtcdDirectories;
 use lifeboat_master::data_volume::member_run::{MemberRunDirectory, MemberRunRequest, open_runs};
 use lifeboat_master::data_volume::new_data::check_space;
 use lifeboat_master::host::crashsafe;
-use lifeboat_protocol::member::PlacedMember;
+use lifeboat_protocol::member::MemberDirectoryState;
 use lifeboat_restore::host_restores::HostRestoreError;
 use lifeboat_restore::member::MemberRun;
 use lifeboat_restore::member::decision::{ClusterReport, check_alarms, check_leaving, own_entry};
@@ -43,7 +43,7 @@ pub fn has_new_data(place: &EtcdDirectories) -> bool {
     let Ok(Some((id, run))) = find_run(place) else { return false };
     let started = run.ledger().started;
     started.is_some_and(|id_of_new| {
-        PlacedData::of(place, &id).member().is_ok_and(|placed| placed == PlacedMember::Of(id_of_new))
+        PlacedData::of(place, &id).member().is_ok_and(|placed| placed == MemberDirectoryState::Of(id_of_new))
     })
 }
 

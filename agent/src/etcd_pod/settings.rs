@@ -6,12 +6,12 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use lifeboat_etcd::client::{EtcdEndpoint, TlsFiles};
-use lifeboat_master::data_volume::layout::{EtcdDirectories, OwnMember};
+use lifeboat_master::data_volume::layout::{EtcdDirectories, MemberAddress};
 use lifeboat_master::host::arguments::{ServerArguments, parse_arguments, without_flags};
 use lifeboat_master::host::discovery::is_usual_wal;
 use lifeboat_master::host::endpoint::choose_endpoint;
 use lifeboat_master::host::static_pod::PodContainer;
-use lifeboat_master::host::variables::{EnvValue, Variables};
+use lifeboat_master::host::variables::{ContainerEnvironment, EnvValue};
 
 /// Runs etcd under supervision, as the entry point of its container: obeys restore.db and command in its data volume.
 #[derive(Clone, Debug, clap::Args)]
@@ -54,7 +54,7 @@ pub struct SupervisorSettings {
 pub fn read_settings(arguments: SupervisorArguments) -> Result<SupervisorSettings, String> {
     let SupervisorArguments { volume, tools_dir, endpoints, allow_new_cluster, etcd } = arguments;
     let words: Vec<String> = etcd.iter().map(|word| word.to_string_lossy().into_owned()).collect();
-    let env: Variables = std::env::vars_os()
+    let env: ContainerEnvironment = std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, EnvValue::Literal(value.into_string().ok()?))))
         .filter(|(name, _)| name.starts_with("ETCD_"))
         .collect();
@@ -111,7 +111,7 @@ fn read_place(told: &ServerArguments, volume: Option<PathBuf>, mounts: &str) -> 
         return Err(format!("--data-dir {} is not in the volume {}", data_dir.display(), volume.display()));
     }
     let wal_dir = told.get("wal-dir").map(PathBuf::from).filter(|wal_dir| !is_usual_wal(&data_dir, wal_dir));
-    Ok(EtcdDirectories { volume, data_dir, wal_dir, own: OwnMember { name, peer_urls } })
+    Ok(EtcdDirectories { volume, data_dir, wal_dir, own: MemberAddress { name, peer_urls } })
 }
 
 /// The mount that holds a directory; the directory itself where that is the whole file system.

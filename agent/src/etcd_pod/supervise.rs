@@ -10,10 +10,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::future::OptionFuture;
+use lifeboat_master::data_volume::exclusive_access::DatabaseLock;
 use lifeboat_master::data_volume::released_run::adopt_released_run;
-use lifeboat_master::data_volume::standstill::DatabaseLock;
 use lifeboat_master::host::arguments::variable_of;
-use lifeboat_master::host::child::with_parent;
+use lifeboat_master::host::child::child_command;
 use lifeboat_protocol::file::PendingRestore;
 use lifeboat_restore::file::perform::{FileRestoreOutcome, read_pending};
 use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, set_child_subreaper, waitpid};
@@ -22,7 +22,7 @@ use tokio::signal::unix::{Signal as Stream, SignalKind, signal};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use super::child::{ChildHandle, ChildOrder};
+use super::child::{ChildCommand, ChildHandle};
 use super::reinitialize::{find_run, has_new_data, reinitialize};
 use super::settings::SupervisorSettings;
 use super::work::{self, UnremovableCommand};
@@ -129,7 +129,7 @@ fn why_not_to_start(settings: &SupervisorSettings, stuck: &mut UnremovableComman
 
 fn spawn(line: &[OsString]) -> Result<Child, String> {
     let [program, arguments @ ..] = line else { return Err("no program to run".to_owned()) };
-    let mut command = tokio::process::Command::from(with_parent(program));
+    let mut command = tokio::process::Command::from(child_command(program));
     // etcd ends where a variable says what a flag says too; flags are added for a member that joins.
     for flag in arguments.iter().filter_map(|word| word.to_str()?.strip_prefix("--")?.split('=').next()) {
         command.env_remove(variable_of(flag));
@@ -176,7 +176,7 @@ async fn serve(
                 if let Some(mut running) = child.take() {
                     stop(&mut running).await.map_err(failed)?;
                 }
-                if let ChildOrder::Start(line) = order {
+                if let ChildCommand::Start(line) = order {
                     child = Some(spawn(&line)?);
                 }
                 handle.runs.set(child.is_some());

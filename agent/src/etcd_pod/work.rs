@@ -13,7 +13,7 @@ use lifeboat_restore::file::error::FileRestoreError;
 use lifeboat_restore::file::perform::{FileRestoreJob, FileRestoreOutcome, perform_restore};
 use lifeboat_restore::file::stage::RestoreTools;
 
-use super::after_start::{AfterStartError, read_unsettled, settle_after_start};
+use super::after_start::{AfterStartError, read_unsettled_restore, settle_after_start};
 use super::command_file::{self, CommandFileContent};
 use super::reinitialize::find_run;
 use super::settings::SupervisorSettings;
@@ -127,7 +127,7 @@ pub fn write_command_result(
 pub async fn settle_restore(settings: &SupervisorSettings) {
     let path = settings.place.result();
     let mut said = String::new();
-    while read_unsettled(&path).is_some() {
+    while read_unsettled_restore(&path).is_some() {
         tokio::time::sleep(Duration::from_secs(1)).await;
         let Ok(own) = MemberClient::connect(&settings.own).await else { continue };
         match settle_after_start(&own, settings.quota, &path).await {

@@ -8,11 +8,11 @@ use lifeboat_master::data_volume::new_data::find_old_data;
 use lifeboat_master::host::crashsafe;
 use lifeboat_master::node::NodeArguments;
 use lifeboat_restore::host_restores::HostRestoreError;
-use lifeboat_restore::host_restores::administrator::{DISMISS, leave_wish};
+use lifeboat_restore::host_restores::administrator::{DISMISS, write_administrator_request};
 use lifeboat_restore::host_restores::executor_files::ExecutorFiles;
 use lifeboat_restore::host_restores::launch::is_running;
-use lifeboat_restore::host_restores::local_status::{LocalRestoreStatus, local_restores, why_kept};
-use lifeboat_restore::host_restores::site::find_site;
+use lifeboat_restore::host_restores::local_status::{LocalRestoreStatus, cleanup_obstacle, local_restores};
+use lifeboat_restore::host_restores::restore_host::discover_restore_host;
 
 const ENDS: Duration = Duration::from_secs(30);
 const LOOK: Duration = Duration::from_millis(200);
@@ -34,7 +34,7 @@ pub struct CleanupArguments {
 /// Fails while the restore is not over, or the others do not know yet that it is.
 pub async fn run(arguments: CleanupArguments, out: &mut (dyn Write + Send)) -> Result<(), HostRestoreError> {
     let CleanupArguments { restore, location_lost, site } = arguments;
-    let site = find_site(site).await?;
+    let site = discover_restore_host(site).await?;
     let all = local_restores(&site)?;
     let Some(id) = restore else {
         let mut is_any = false;
@@ -55,7 +55,7 @@ pub async fn run(arguments: CleanupArguments, out: &mut (dyn Write + Send)) -> R
         return Ok(());
     };
     let standing = all.iter().find(|standing| standing.restore_id == id);
-    if let Some(words) = why_kept(standing, location_lost) {
+    if let Some(words) = cleanup_obstacle(standing, location_lost) {
         return Err(HostRestoreError::Refused(format!("restore {id}: {words}")));
     }
     dismiss(standing).await?;
@@ -78,7 +78,7 @@ async fn dismiss(standing: Option<&LocalRestoreStatus>) -> Result<(), HostRestor
     let Some(LocalRestoreStatus { directory, .. }) = standing.filter(|standing| standing.is_running) else {
         return Ok(());
     };
-    leave_wish(directory.root(), DISMISS)?;
+    write_administrator_request(directory.root(), DISMISS)?;
     let begun = Instant::now();
     while is_running(directory)? {
         if begun.elapsed() > ENDS {

@@ -11,14 +11,14 @@ use lifeboat_crds::order::RestoreId;
 use lifeboat_executor::{JournalFile, SealedOrder, read_journal};
 use lifeboat_master::host::shell_words::shell_word;
 use lifeboat_master::node::NodeArguments;
-use lifeboat_protocol::hand::Judgement;
+use lifeboat_protocol::manual_decision::JournalJudgement;
 use lifeboat_protocol::{Ledger, Seats};
 use lifeboat_restore::host_restores::HostRestoreError;
 use lifeboat_restore::host_restores::administrator::{self, SURRENDER};
 use lifeboat_restore::host_restores::launch::is_running;
 use lifeboat_restore::host_restores::local_status::{LocalRestoreStatus, only_open};
 use lifeboat_restore::host_restores::manual_decision::ManualDecision;
-use lifeboat_restore::host_restores::site::{RestoreHost, find_site};
+use lifeboat_restore::host_restores::restore_host::{RestoreHost, discover_restore_host};
 
 const HANDS_OVER: Duration = Duration::from_secs(30);
 const LOOK: Duration = Duration::from_millis(200);
@@ -52,7 +52,7 @@ fn parse_journal(text: &str) -> Result<(NodeName, PathBuf), String> {
 
 pub async fn run(arguments: DecideArguments, out: &mut (dyn Write + Send)) -> Result<(), HostRestoreError> {
     let DecideArguments { surrender, journals, decision, restore, site } = arguments;
-    let site = find_site(site).await?;
+    let site = discover_restore_host(site).await?;
     let standing = only_open(&site, restore.as_ref())?;
     let sealed = standing.directory.read(&site.name)?;
     if surrender {
@@ -60,7 +60,7 @@ pub async fn run(arguments: DecideArguments, out: &mut (dyn Write + Send)) -> Re
     }
     let brought = ManualDecision::of(standing.directory.root());
     let judgement = if let Some(file) = &decision {
-        Judgement::Tell(brought.keep_decision(&sealed, file)?)
+        JournalJudgement::Tell(brought.keep_decision(&sealed, file)?)
     } else {
         for (node, file) in &journals {
             brought.keep_journal(&sealed, node, file)?;
@@ -68,7 +68,7 @@ pub async fn run(arguments: DecideArguments, out: &mut (dyn Write + Send)) -> Re
         brought.judge_with(&sealed, (&site.name, &standing.directory.journal()))?
     };
     match judgement {
-        Judgement::Tell(word) => {
+        JournalJudgement::Tell(word) => {
             match word.verdict() {
                 Some(verdict) => writeln!(
                     out,
@@ -83,14 +83,16 @@ pub async fn run(arguments: DecideArguments, out: &mut (dyn Write + Send)) -> Re
             }
             Ok(())
         }
-        refused @ (Judgement::Missing(_) | Judgement::NotSurrendered(_) | Judgement::Contradiction) => {
+        refused @ (JournalJudgement::Missing(_)
+        | JournalJudgement::NotSurrendered(_)
+        | JournalJudgement::Contradiction) => {
             brought.forget()?;
             Err(HostRestoreError::Refused(words_of(&refused, &sealed)))
         }
     }
 }
 
-fn words_of(judgement: &Judgement, sealed: &SealedOrder) -> String {
+fn words_of(judgement: &JournalJudgement, sealed: &SealedOrder) -> String {
     let names = |seats: &Seats| {
         let members = (0..).zip(&sealed.order.members);
         members.fold(seats.to_string(), |words, (seat, member): (usize, _)| {
@@ -98,22 +100,22 @@ fn words_of(judgement: &Judgement, sealed: &SealedOrder) -> String {
         })
     };
     match judgement {
-        Judgement::Missing(seats) => format!(
+        JournalJudgement::Missing(seats) => format!(
             "the journals of {} are missing: `lifeboat restore decide --surrender` there, copy what it names, and \
              say --journal NODE=FILE for each",
             names(seats)
         ),
-        Judgement::NotSurrendered(seats) => format!(
+        JournalJudgement::NotSurrendered(seats) => format!(
             "{} may still write a decision: `lifeboat restore decide --surrender` there first, and copy the journal \
              after that",
             names(seats)
         ),
-        Judgement::Contradiction => {
+        JournalJudgement::Contradiction => {
             "one journal proves that all go forward, another that all go back: start nothing; see \
                                      docs/restore-protocol.md, Damage"
                 .to_owned()
         }
-        Judgement::Tell(_) => String::new(),
+        JournalJudgement::Tell(_) => String::new(),
     }
 }
 
@@ -126,7 +128,7 @@ async fn hand_over(
     let directory = &standing.directory;
     let journal = directory.journal();
     if is_running(directory)? {
-        administrator::leave_wish(directory.root(), SURRENDER)?;
+        administrator::write_administrator_request(directory.root(), SURRENDER)?;
         let begun = std::time::Instant::now();
         while !ledger(&journal)?.is_some_and(|ledger| ledger.surrendered) {
             if begun.elapsed() > HANDS_OVER {

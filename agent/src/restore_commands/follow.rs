@@ -8,8 +8,8 @@ use lifeboat_crds::order::RestoreId;
 use lifeboat_restore::host_restores::HostRestoreError;
 use lifeboat_restore::host_restores::administrator::ExecutorProgress;
 use lifeboat_restore::host_restores::launch::{is_running, log_of};
-use lifeboat_restore::host_restores::local_status::standing_of;
-use lifeboat_restore::host_restores::site::RestoreHost;
+use lifeboat_restore::host_restores::local_status::read_local_status;
+use lifeboat_restore::host_restores::restore_host::RestoreHost;
 use tokio_util::sync::CancellationToken;
 
 const LOOK: Duration = Duration::from_millis(200);
@@ -34,7 +34,7 @@ pub async fn follow_restore(
             }
             shown = progress;
         }
-        let standing = standing_of(&directory, id)?;
+        let standing = read_local_status(&directory, id)?;
         match standing.outcome {
             Some(Outcome::Committed) => {
                 writeln!(out, "{}: restored", site.name)?;

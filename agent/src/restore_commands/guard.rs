@@ -6,13 +6,13 @@ use lifeboat_archives::archives::{ArchiveLocationArguments, ClusterArchives};
 use lifeboat_master::host::guard_directory::{GuardDirectory, GuardRequest, GuardRequester};
 use lifeboat_master::node::NodeArguments;
 use lifeboat_process::logging::{LogArguments, start_logging};
-use lifeboat_restore::cluster::locations::keep_one;
-use lifeboat_restore::guard::hold::{ManifestReturn, give_back};
+use lifeboat_restore::cluster::locations::cache_location;
+use lifeboat_restore::guard::hold::{ManifestReturn, return_manifests};
 use lifeboat_restore::guard::unit::{UNIT, install_guard};
 use lifeboat_restore::guard::watch::{GuardState, GuardWatch};
 use lifeboat_restore::host_restores::HostRestoreError;
 use lifeboat_restore::host_restores::launch::remove_unit;
-use lifeboat_restore::host_restores::site::find_site;
+use lifeboat_restore::host_restores::restore_host::discover_restore_host;
 use tokio_util::sync::CancellationToken;
 
 /// The guard of this master.
@@ -73,10 +73,10 @@ async fn install(
     out: &mut (dyn Write + Send),
     cancel: &CancellationToken,
 ) -> Result<(), HostRestoreError> {
-    find_site(node.clone()).await?.need_static_pods()?;
+    discover_restore_host(node.clone()).await?.need_static_pods()?;
     let cluster = ClusterArchives::open(place, cancel).await?.cluster;
     let location = place.described()?;
-    keep_one(&node.state_dir, &location.name(), &location.portable(place.keys())?)?;
+    cache_location(&node.state_dir, &location.name(), &location.portable(place.keys())?)?;
     GuardDirectory::below(&node.state_dir).want(&GuardRequest { cluster, by: GuardRequester::Hand })?;
     if install_guard(node).await? {
         writeln!(out, "{UNIT} guards this master")?;
@@ -105,9 +105,9 @@ async fn overrule(node: NodeArguments, out: &mut (dyn Write + Send)) -> Result<(
     let Some(held) = directory.held()? else {
         return Err(HostRestoreError::Refused("the guard holds nothing here".to_owned()));
     };
-    let site = find_site(node).await?;
+    let site = discover_restore_host(node).await?;
     directory.overrule(&held)?;
-    let words = match give_back(&site, &directory)? {
+    let words = match return_manifests(&site, &directory)? {
         ManifestReturn::All => "etcd and API server start with the data that lies here",
         ManifestReturn::SetUpAnew => "this master was set up anew; nothing was put back",
     };

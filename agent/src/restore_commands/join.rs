@@ -5,14 +5,14 @@ use std::io::{IsTerminal, Read, Write};
 use lifeboat_archives::archives::file::LocationFile;
 use lifeboat_archives::archives::{ArchiveLocationArguments, ClusterArchives, IdentityArguments};
 use lifeboat_master::node::NodeArguments;
-use lifeboat_restore::cluster::begin::{ExecutorProvisions, set_off};
+use lifeboat_restore::cluster::begin::{ExecutorInputs, start_executor};
 use lifeboat_restore::cluster::code::JoinCode;
 use lifeboat_restore::cluster::request::request_of_host;
-use lifeboat_restore::cluster::sealing::{refuse_unable, refuse_useless_store, seal_or_ask};
+use lifeboat_restore::cluster::sealing::{check_can_take_part, check_store_can_coordinate, seal_or_ask};
 use lifeboat_restore::host_restores::HostRestoreError;
 use lifeboat_restore::host_restores::executor_files::{ExecutorFiles, read_identity};
-use lifeboat_restore::host_restores::local_status::{LocalRestoreStatus, local_restores, to_go_on_with};
-use lifeboat_restore::host_restores::site::{RestoreHost, find_site};
+use lifeboat_restore::host_restores::local_status::{LocalRestoreStatus, local_restores, restore_to_resume};
+use lifeboat_restore::host_restores::restore_host::{RestoreHost, discover_restore_host};
 use lifeboat_restore::host_restores::under_way::refuse_while_something_waits;
 use tokio_util::sync::CancellationToken;
 
@@ -50,7 +50,7 @@ pub async fn run(
     cancel: &CancellationToken,
 ) -> Result<(), HostRestoreError> {
     let RestoreJoinArguments { code, place, unlock, without_data, detach, site } = arguments;
-    let site = RestoreHost { without_data, ..find_site(site).await? };
+    let site = RestoreHost { without_data, ..discover_restore_host(site).await? };
     let location = place.described()?;
     // Before this master takes part.
     let identity = read_identity(unlock.path())?;
@@ -59,20 +59,20 @@ pub async fn run(
         let kept = LocationFile::read(&ExecutorFiles::of(&site.node.state_dir, &standing.restore_id).location());
         kept.is_ok_and(|kept| kept.is_same_place(&location))
     };
-    let id = if let Some(standing) = to_go_on_with(&here, is_in_location) {
+    let id = if let Some(standing) = restore_to_resume(&here, is_in_location) {
         standing.restore_id.clone()
     } else {
         refuse_while_something_waits(&site.place)?;
-        refuse_unable(&site)?;
+        check_can_take_part(&site)?;
         let shelf = ClusterArchives::open(&place, cancel).await?;
-        refuse_useless_store(shelf.store.as_ref(), &site.name).await?;
+        check_store_can_coordinate(shelf.store.as_ref(), &site.name).await?;
         let given = code.map(|text| parse_code(&text)).transpose()?;
         let ask = async || parse_code(&ask(cancel).await?);
         seal_or_ask(&site, (&shelf.store, &shelf.cluster), given, ask).await?
     };
     let request = request_of_host(&site.restore(&id).read_order_alone()?, &location.name());
     let meeting = location.portable(place.keys())?;
-    set_off(&site, &id, ExecutorProvisions { request: Some(&request), meeting: &meeting, source: None, identity })
+    start_executor(&site, &id, ExecutorInputs { request: Some(&request), meeting: &meeting, source: None, identity })
         .await?;
     writeln!(out, "{} takes part in restore {id}", site.name)?;
     out.flush()?;

@@ -34,8 +34,8 @@ use lifeboat_restore::host_restores::HostRestoreError;
 use lifeboat_restore::host_restores::administrator::{DISMISS, HostAdministratorChannel};
 use lifeboat_restore::host_restores::executor_files::ExecutorFiles;
 use lifeboat_restore::host_restores::launch::{ExecutorKind, launch_executor, notify_ready, remove_unit};
-use lifeboat_restore::host_restores::local_status::standing_of;
-use lifeboat_restore::host_restores::site::{RestoreHost, find_site};
+use lifeboat_restore::host_restores::local_status::read_local_status;
+use lifeboat_restore::host_restores::restore_host::{RestoreHost, discover_restore_host};
 use lifeboat_storage::ObjectStore;
 use tokio_util::sync::CancellationToken;
 
@@ -57,10 +57,10 @@ pub struct RestoreRunArguments {
 pub async fn run(arguments: RestoreRunArguments, cancel: &CancellationToken) -> Result<(), HostRestoreError> {
     let RestoreRunArguments { restore: id, site } = arguments;
     let _ = start_logging(&LogArguments { log_format: None, log_level: "info".to_owned() });
-    let site = find_site(site).await?;
+    let site = discover_restore_host(site).await?;
     let directory = site.restore(&id);
     let reach = ExecutorFiles::of(&site.node.state_dir, &id);
-    if !reach.is_kept() && standing_of(&directory, &id)?.outcome.is_some() {
+    if !reach.is_kept() && read_local_status(&directory, &id)?.outcome.is_some() {
         // It was over, and something kept its unit from being removed.
         return Ok(remove_unit(ExecutorKind::Restore.unit()).await?);
     }
@@ -70,9 +70,9 @@ pub async fn run(arguments: RestoreRunArguments, cancel: &CancellationToken) -> 
         ))
     })?;
     // A mount that is missing is a store that does not answer: the restore has its time-outs for that, once it runs.
-    let store = location.open_unseen(&StoreKeyArguments::none()).await?;
+    let store = location.open_unchecked(&StoreKeyArguments::none()).await?;
     let source = match reach.source() {
-        Some(path) => LocationFile::read(&path)?.open_unseen(&StoreKeyArguments::none()).await?,
+        Some(path) => LocationFile::read(&path)?.open_unchecked(&StoreKeyArguments::none()).await?,
         None => Arc::clone(&store),
     };
     let sealed = directory.read(&site.name)?;
@@ -90,7 +90,7 @@ pub async fn run(arguments: RestoreRunArguments, cancel: &CancellationToken) -> 
         Some(ExecutorExit::Over(outcome)) => tracing::info!(?outcome, "over"),
         None => tracing::warn!("dismissed before the location knew how it ended here"),
     }
-    if standing_of(&directory, &id)?.outcome == Some(Outcome::Committed) {
+    if read_local_status(&directory, &id)?.outcome == Some(Outcome::Committed) {
         name_old_data(&site.place.directory(id.as_str()))?;
     }
     reach.forget()?;
@@ -100,7 +100,7 @@ pub async fn run(arguments: RestoreRunArguments, cancel: &CancellationToken) -> 
 
 /// Until a human wants nothing more to be said of a restore that has ended here. One that has not is never left so.
 async fn until_dismissed(directory: &RestoreDirectory, id: &RestoreId) {
-    let is_over = || standing_of(directory, id).is_ok_and(|standing| standing.outcome.is_some());
+    let is_over = || read_local_status(directory, id).is_ok_and(|standing| standing.outcome.is_some());
     while !(directory.root().join(DISMISS).exists() && is_over()) {
         tokio::time::sleep(LOOK).await;
     }
@@ -108,7 +108,7 @@ async fn until_dismissed(directory: &RestoreDirectory, id: &RestoreId) {
 
 pub async fn launch_here(arguments: RestoreRunArguments) -> Result<(), HostRestoreError> {
     let RestoreRunArguments { restore, site } = arguments;
-    launch_executor(&find_site(site).await?, ExecutorKind::Restore, &restore).await
+    launch_executor(&discover_restore_host(site).await?, ExecutorKind::Restore, &restore).await
 }
 
 /// An etcd that was started alone must not come back by itself after a boot: meanwhile the others may have put the old

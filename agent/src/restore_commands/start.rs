@@ -19,8 +19,9 @@ use lifeboat_crds::restore::{
 use lifeboat_crds::{NodeName, ObjectName};
 use lifeboat_decisions::restore::safety_backup_finding;
 use lifeboat_executor::StartedRestore;
+use lifeboat_master::data_volume::layout::MemberAddress;
 use lifeboat_master::node::NodeArguments;
-use lifeboat_restore::cluster::begin::{ExecutorProvisions, set_off};
+use lifeboat_restore::cluster::begin::{ExecutorInputs, start_executor};
 use lifeboat_restore::cluster::code::JoinCode;
 use lifeboat_restore::cluster::findings::{RequestForm, refused_safety};
 use lifeboat_restore::cluster::order::{OrderInput, first_revision};
@@ -29,23 +30,22 @@ use lifeboat_restore::cluster::plan::{
 };
 use lifeboat_restore::cluster::request::request_of_host;
 use lifeboat_restore::cluster::safety::{find_refusal_of_etcd, find_refusal_of_location};
-use lifeboat_restore::cluster::sealing::{refuse_moved, refuse_unable, refuse_useless_store, seal_here};
-use lifeboat_restore::file::order::OrderMember;
+use lifeboat_restore::cluster::sealing::{check_can_take_part, check_peer_url, check_store_can_coordinate, seal_here};
 use lifeboat_restore::host_control::start_turn::is_listening;
 use lifeboat_restore::host_restores::HostRestoreError;
 use lifeboat_restore::host_restores::executor_files::read_identity;
 use lifeboat_restore::host_restores::local_status::find_open;
-use lifeboat_restore::host_restores::site::{RestoreHost, find_site};
+use lifeboat_restore::host_restores::restore_host::{RestoreHost, discover_restore_host};
 use lifeboat_restore::host_restores::under_way::refuse_while_something_waits;
 use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
-use self::publish_order::{free_attempt, publish_order};
+use self::publish_order::{next_free_attempt, publish_order};
 #[cfg(test)]
 pub use self::shown_plan::ShownPlan;
 use self::shown_plan::{check_approval, show_plan};
 use self::survey::StartSurvey;
-use self::wanted_backup::{check_restorable, passed_over};
+use self::wanted_backup::{check_restorable, skipped_newer_backup};
 use super::follow::follow_restore;
 use crate::etcd_commands::{OutputFormat, parse_member};
 
@@ -75,7 +75,7 @@ pub struct RestoreStartArguments {
     allow_other_cluster: Option<String>,
     /// A member of the cluster, where etcd does not serve and the backup's list is not right; once for each master.
     #[arg(long = "member", value_name = "NAME=PEERURL", value_parser = parse_member)]
-    members: Vec<OrderMember>,
+    members: Vec<MemberAddress>,
     /// A master that is off or destroyed; where it has no guard, wipe it before it is powered on. May be given several
     /// times.
     #[arg(long, value_name = "NAME")]
@@ -145,10 +145,10 @@ pub async fn run(
     cancel: &CancellationToken,
 ) -> Result<(), HostRestoreError> {
     let without_data = arguments.without_data;
-    let site = RestoreHost { without_data, ..find_site(arguments.site.clone()).await? };
+    let site = RestoreHost { without_data, ..discover_restore_host(arguments.site.clone()).await? };
     refuse_while_something_waits(&site.place)?;
     refuse_beside_another(&site)?;
-    refuse_unable(&site)?;
+    check_can_take_part(&site)?;
     // Before anything counts for the others.
     let identity = read_identity(arguments.unlock.path())?;
     let wanted = arguments.backup.as_deref().unwrap_or("latest");
@@ -163,7 +163,10 @@ pub async fn run(
     let (safety, refused) = decide_safety(arguments.safety.map(SafetyChoice::wanted), serves, refusal);
     let refused = refused.and_then(|words| refused_safety(safety, site.name.as_str(), &words, RequestForm::Command));
     let mut findings: Vec<Finding> = refused.into_iter().collect();
-    findings.extend(safety_backup_finding(found.manifest.is_safety(), passed_over(&found.manifest, newest.as_ref())));
+    findings.extend(safety_backup_finding(
+        found.manifest.is_safety(),
+        skipped_newer_backup(&found.manifest, newest.as_ref()),
+    ));
     let remarks = shelf.alarms_in(&found.manifest).await?.into_iter().chain(shelf.left_out());
     let remarks = remarks.chain(site.node.discovery().not_covered.iter().cloned());
     findings.extend(remarks.map(|words| Finding::new(FindingKind::NotCompared, words)));
@@ -172,17 +175,17 @@ pub async fn run(
     let request = request_of(&arguments, &found.manifest, &location, safety);
     let mut plan = plan_restore(&request, &acknowledged(&arguments), &survey.facts, (&found, &location), findings);
     let ordered = plan.members.iter().find(|member| member.name == site.place.own.name);
-    if let Err(moved) = refuse_moved(&site, ordered.map(|member| member.peer_url.as_str()), serves) {
+    if let Err(moved) = check_peer_url(&site, ordered.map(|member| member.peer_url.as_str()), serves) {
         plan.blockers.push(Finding::new(FindingKind::MasterUnable, moved.to_string()).line());
     }
     plan.blockers.extend(find_answering(&plan.lost).await.iter().map(Finding::line));
     plan.bump_to = plan.backup.as_ref().map(|backup| first_revision(survey.highest, backup));
-    let restore = approved(&site.name, free_attempt(&site, &found.manifest.snapshot.sha256)?, &request, &plan);
+    let restore = approved(&site.name, next_free_attempt(&site, &found.manifest.snapshot.sha256)?, &request, &plan);
     let Some(read) = &arguments.approve else {
         return show_plan(&plan, &restore.spec.approval, arguments.output, out);
     };
     check_approval(&plan, &restore.spec.approval, read)?;
-    refuse_useless_store(shelf.store.as_ref(), &site.name).await?;
+    check_store_can_coordinate(shelf.store.as_ref(), &site.name).await?;
     let input = OrderInput {
         namespace: NAMESPACE,
         cluster: &found.manifest.cluster.uid,
@@ -235,10 +238,10 @@ async fn begin(
     // Only now: what nobody carries out must leave no private key behind.
     let request = request_of_host(&site.restore(restore_id).read_order_alone()?, &location.name());
     let meeting = location.portable(arguments.place.keys())?;
-    set_off(
+    start_executor(
         site,
         restore_id,
-        ExecutorProvisions { request: Some(&request), meeting: &meeting, source: None, identity },
+        ExecutorInputs { request: Some(&request), meeting: &meeting, source: None, identity },
     )
     .await?;
     if arguments.detach {

@@ -8,7 +8,7 @@ use lifeboat_master::node::NodeArguments;
 use lifeboat_restore::host_restores::HostRestoreError;
 use lifeboat_restore::host_restores::administrator::ExecutorProgress;
 use lifeboat_restore::host_restores::local_status::{LocalRestoreStatus, local_restores};
-use lifeboat_restore::host_restores::site::find_site;
+use lifeboat_restore::host_restores::restore_host::discover_restore_host;
 
 use crate::etcd_commands::{OutputFormat, print_report};
 
@@ -24,7 +24,7 @@ pub struct RestoreStatusArguments {
 
 pub async fn run(arguments: RestoreStatusArguments, out: &mut (dyn Write + Send)) -> Result<(), HostRestoreError> {
     let RestoreStatusArguments { output, site } = arguments;
-    let site = find_site(site).await?;
+    let site = discover_restore_host(site).await?;
     let all = local_restores(&site)?;
     let mut words = String::new();
     if let Some(held) = GuardDirectory::below(&site.node.state_dir).held()? {

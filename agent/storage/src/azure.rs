@@ -20,8 +20,8 @@ pub use self::account::{AzureConfig, AzureEnvironment, AzureKeys};
 use self::account::AzureAccount;
 use self::upload::AzureUpload;
 use crate::cloud::{
-    Names, Question, Refusal, Wait, encode, encode_path, first_group, format_http_date, page_entries, parse_http_date,
-    text_of,
+    CloudRequest, ListedNames, RequestFailure, ResponseTimeout, encode, encode_path, first_group, format_http_date,
+    page_entries, parse_http_date, text_of,
 };
 use crate::error::StoreError;
 use crate::key::ObjectKey;
@@ -60,7 +60,7 @@ impl AzureStore {
     }
 
     /// Adds the tier of a blob that is made now, and its lock.
-    fn with_settings(&self, question: Question, key: &ObjectKey) -> Question {
+    fn with_settings(&self, question: CloudRequest, key: &ObjectKey) -> CloudRequest {
         let AzureAccount { access_tier, object_lock, .. } = self.account.as_ref();
         let question = match access_tier {
             Some(tier) => question.header("x-ms-access-tier", tier),
@@ -80,7 +80,7 @@ impl AzureStore {
         }
     }
 
-    fn outcome(&self, refusal: Refusal, key: Option<&ObjectKey>) -> StoreError {
+    fn outcome(&self, refusal: RequestFailure, key: Option<&ObjectKey>) -> StoreError {
         refusals::outcome(&self.account, refusal, key)
     }
 
@@ -89,7 +89,7 @@ impl AzureStore {
         &self,
         request: &ListRequest,
         marker: Option<&str>,
-    ) -> Result<(Names, Option<String>), StoreError> {
+    ) -> Result<(ListedNames, Option<String>), StoreError> {
         let AzureAccount { service, url, prefix, .. } = self.account.as_ref();
         let mut url = format!("{url}?restype=container&comp=list&maxresults={}", page_entries());
         url += &format!("&prefix={}", encode(&format!("{prefix}{}", request.prefix)));
@@ -99,7 +99,7 @@ impl AzureStore {
         if let Some(marker) = marker {
             url += &format!("&marker={}", encode(marker));
         }
-        let asked = service.ask_whole(&Question::new(Method::GET, url)).await;
+        let asked = service.ask_whole(&CloudRequest::new(Method::GET, url)).await;
         let (_, body) = asked.map_err(|refusal| self.outcome(refusal, None))?;
         let listed: AzureListing = quick_xml::de::from_str(&String::from_utf8_lossy(&body))
             .map_err(|error| service.unavailable(format!("a listing cannot be read: {error}")))?;
@@ -108,7 +108,7 @@ impl AzureStore {
             let AzureBlobProperties { content_length, last_modified, resource_type: _ } = blob.properties;
             (blob.name, content_length, last_modified.as_deref().and_then(parse_http_date))
         });
-        let names = Names {
+        let names = ListedNames {
             objects: objects.collect(),
             groups: listed.blobs.prefixes.into_iter().map(|group| group.name).collect(),
         };
@@ -174,27 +174,27 @@ impl ObjectStore for AzureStore {
     }
 
     async fn head(&self, key: &ObjectKey) -> Result<ObjectMeta, StoreError> {
-        let answer = self.account.service.ask(&Question::new(Method::HEAD, self.url_of(key))).await;
+        let answer = self.account.service.ask(&CloudRequest::new(Method::HEAD, self.url_of(key))).await;
         let answer = answer.map_err(|refusal| self.outcome(refusal, Some(key)))?;
         Ok(self.account.service.meta_of(answer.headers(), VERSION)?.1)
     }
 
     async fn get_from(&self, key: &ObjectKey, offset: u64) -> Result<ObjectStream, StoreError> {
-        let question = Question::new(Method::GET, self.url_of(key));
+        let question = CloudRequest::new(Method::GET, self.url_of(key));
         let outcome = |refusal| self.outcome(refusal, Some(key));
         self.account.service.get_from(self, question, (key, offset), VERSION, outcome).await
     }
 
     async fn put(&self, key: &ObjectKey, body: Bytes, mode: PutMode) -> Result<Put, StoreError> {
         let size = body.len() as u64;
-        let mut question = Question::new(Method::PUT, self.url_of(key))
+        let mut question = CloudRequest::new(Method::PUT, self.url_of(key))
             .header("x-ms-blob-type", "BlockBlob")
             .header("x-ms-content-crc64", encode_crc64(&body));
         question = self.with_settings(question, key);
         if mode == PutMode::CreateNew {
             question = question.header("if-none-match", "*").once();
         }
-        let question = Question { body: vec![body], wait: Wait::Data, ..question };
+        let question = CloudRequest { body: vec![body], wait: ResponseTimeout::Data, ..question };
         let answer = self.account.service.ask(&question).await;
         let answer = answer.map_err(|refusal| self.outcome(refusal, Some(key)))?;
         Ok(Put { etag: text_of(answer.headers(), VERSION).map(str::to_owned), size })
@@ -223,7 +223,7 @@ impl ObjectStore for AzureStore {
     }
 
     async fn delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
-        let question = Question::new(Method::DELETE, self.url_of(key)).header("x-ms-delete-snapshots", "include");
+        let question = CloudRequest::new(Method::DELETE, self.url_of(key)).header("x-ms-delete-snapshots", "include");
         match self.account.service.ask(&question).await.map_err(|refusal| self.outcome(refusal, Some(key))) {
             Ok(_) | Err(StoreError::NotFound { .. }) => Ok(()),
             Err(error) => Err(error),
@@ -249,7 +249,7 @@ impl ObjectStore for AzureStore {
         if object_lock.is_none() {
             return Ok(());
         }
-        let asked = service.ask(&Question::new(Method::HEAD, format!("{url}?restype=container"))).await;
+        let asked = service.ask(&CloudRequest::new(Method::HEAD, format!("{url}?restype=container"))).await;
         match asked.map_err(|refusal| self.outcome(refusal, None)) {
             Ok(answer) if text_of(answer.headers(), SUPPORTS_LOCKS) == Some("true") => Ok(()),
             Ok(_) => Err(StoreError::InvalidConfiguration {

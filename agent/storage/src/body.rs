@@ -9,7 +9,7 @@ use http_body::Body;
 use http_body_util::BodyExt as _;
 use tokio::time::timeout;
 
-use crate::causes::chain_words;
+use crate::causes::describe_causes;
 use crate::error::StoreError;
 use crate::key::ObjectKey;
 use crate::object::ObjectBody;
@@ -36,7 +36,7 @@ where
                 Ok(None) if left == 0 => return None,
                 Ok(None) => format!("the answer ended {left} bytes before the {length} announced"),
                 Ok(Some(Err(error))) => {
-                    let words = chain_words(error.into().as_ref());
+                    let words = describe_causes(error.into().as_ref());
                     // The SDK of S3 compares while it reads.
                     if words.to_ascii_lowercase().contains("checksum mismatch") {
                         return Some((Err(StoreError::Corrupt { store, key, words }), None));

@@ -40,7 +40,7 @@ pub(crate) fn tls_refusal(
     };
     let Some(error) = find::<rustls::Error>(error) else {
         // TLS of another version of rustls than ours would still say so in words.
-        let words = chain_words(error);
+        let words = describe_causes(error);
         return words.contains("invalid peer certificate").then(|| untrusted(words));
     };
     Some(match error {
@@ -95,7 +95,7 @@ pub(crate) fn find<'a, E: Error + 'static>(error: &'a (dyn Error + 'static)) -> 
 }
 
 /// The causes as one line, without layers that only repeat or announce the next.
-pub(crate) fn chain_words(error: &(dyn Error + 'static)) -> String {
+pub(crate) fn describe_causes(error: &(dyn Error + 'static)) -> String {
     const ANNOUNCEMENTS: [&str; 5] =
         ["dispatch failure", "io error", "client error (Connect)", "other", "streaming error"];
     let mut words: Vec<String> = Vec::new();

@@ -27,7 +27,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::time::{Instant, timeout};
 
 use crate::body::read_body;
-use crate::causes::{chain_words, proxy_refusal, shorten, tls_refusal};
+use crate::causes::{describe_causes, proxy_refusal, shorten, tls_refusal};
 use crate::error::StoreError;
 use crate::http::{HttpClient, SendError, Timeouts};
 use crate::key::ObjectKey;
@@ -62,7 +62,7 @@ pub(crate) trait Authorize: Debug + Send + Sync {
 
 /// One service, as requests and messages know it.
 #[derive(Debug)]
-pub(crate) struct Service {
+pub(crate) struct CloudService {
     /// The field of a location's spec.
     pub(crate) kind: &'static str,
     /// As the store describes itself.
@@ -75,7 +75,7 @@ pub(crate) struct Service {
 
 /// For how long an answer is waited for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Wait {
+pub(crate) enum ResponseTimeout {
     /// As for any call without a large body.
     Small,
     /// As long as the body moves.
@@ -86,21 +86,21 @@ pub(crate) enum Wait {
 
 /// A request before it is signed.
 #[derive(Debug, Clone)]
-pub(crate) struct Question {
+pub(crate) struct CloudRequest {
     pub(crate) method: Method,
     pub(crate) url: String,
     pub(crate) headers: Vec<(&'static str, String)>,
     /// Sent one after another.
     pub(crate) body: Vec<Bytes>,
-    pub(crate) wait: Wait,
+    pub(crate) wait: ResponseTimeout,
     /// Whether it may be asked again after an answer that was lost. A create may not: our own first try would come back
     /// as "already exists", and the caller could not tell. `create_once` can.
     pub(crate) is_repeatable: bool,
 }
 
-impl Question {
+impl CloudRequest {
     pub(crate) fn new(method: Method, url: String) -> Self {
-        Self { method, url, headers: Vec::new(), body: Vec::new(), wait: Wait::Small, is_repeatable: true }
+        Self { method, url, headers: Vec::new(), body: Vec::new(), wait: ResponseTimeout::Small, is_repeatable: true }
     }
 
     pub(crate) fn header(mut self, name: &'static str, value: impl Into<String>) -> Self {
@@ -115,14 +115,14 @@ impl Question {
 
 /// Why a question was not answered.
 #[derive(Debug)]
-pub(crate) enum Refusal {
+pub(crate) enum RequestFailure {
     /// The service said no.
     Answer { status: u16, headers: HeaderMap, body: String },
     /// It said nothing, or nobody could be asked.
     Silence(StoreError),
 }
 
-impl Refusal {
+impl RequestFailure {
     /// The time by the service's clock. A refusal has a date too, and a wrong clock is a likely reason of it.
     pub(crate) fn time(&self) -> Option<Timestamp> {
         match self {
@@ -141,7 +141,7 @@ impl Refusal {
     }
 }
 
-impl Service {
+impl CloudService {
     pub(crate) fn unavailable(&self, words: String) -> StoreError {
         StoreError::Unavailable { store: self.store.clone(), words }
     }
@@ -151,7 +151,7 @@ impl Service {
     }
 
     /// Asks, and again where that makes sense, until there is the head of a successful answer.
-    pub(crate) async fn ask(&self, question: &Question) -> Result<Response<Incoming>, Refusal> {
+    pub(crate) async fn ask(&self, question: &CloudRequest) -> Result<Response<Incoming>, RequestFailure> {
         let begun = Instant::now();
         let mut pauses = ExponentialBuilder::new()
             .with_min_delay(Duration::from_millis(200))
@@ -173,21 +173,23 @@ impl Service {
     }
 
     /// The same, with the whole answer.
-    pub(crate) async fn ask_whole(&self, question: &Question) -> Result<(HeaderMap, Bytes), Refusal> {
+    pub(crate) async fn ask_whole(&self, question: &CloudRequest) -> Result<(HeaderMap, Bytes), RequestFailure> {
         let (head, body) = self.ask(question).await?.into_parts();
-        Ok((head.headers, self.read_whole(body).await.map_err(Refusal::Silence)?))
+        Ok((head.headers, self.read_whole(body).await.map_err(RequestFailure::Silence)?))
     }
 
     async fn read_whole(&self, body: Incoming) -> Result<Bytes, StoreError> {
         match timeout(self.timeouts.small, Limited::new(body, LARGEST_ANSWER).collect()).await {
             Ok(Ok(body)) => Ok(body.to_bytes()),
-            Ok(Err(error)) => Err(self.unavailable(format!("the answer broke off: {}", chain_words(error.as_ref())))),
+            Ok(Err(error)) => {
+                Err(self.unavailable(format!("the answer broke off: {}", describe_causes(error.as_ref()))))
+            }
             Err(_elapsed) => Err(self.unavailable("the answer stopped in its middle".to_owned())),
         }
     }
 
-    async fn ask_once(&self, question: &Question) -> Result<Response<Incoming>, Refusal> {
-        let Question { method, url, headers, body, wait, is_repeatable: _ } = question;
+    async fn ask_once(&self, question: &CloudRequest) -> Result<Response<Incoming>, RequestFailure> {
+        let CloudRequest { method, url, headers, body, wait, is_repeatable: _ } = question;
         let length: u64 = body.iter().map(|piece| piece.len() as u64).sum();
         let mut builder = Request::builder().method(method).uri(url);
         for (name, value) in headers {
@@ -197,21 +199,23 @@ impl Service {
             builder = builder.header(CONTENT_LENGTH, length);
         }
         let mut request = builder.body(HttpRequestBody::empty()).map_err(|error| {
-            Refusal::Silence(StoreError::InvalidConfiguration {
+            RequestFailure::Silence(StoreError::InvalidConfiguration {
                 words: format!("{}: {error}; check spec.{}", self.store, self.kind),
             })
         })?;
-        self.identity.authorize(&mut request).await.map_err(Refusal::Silence)?;
+        self.identity.authorize(&mut request).await.map_err(RequestFailure::Silence)?;
         let request = request.map(|_| body_of(body.clone()));
-        let late = || Refusal::Silence(self.unavailable(format!("{} did not answer in time", self.endpoint)));
+        let late = || RequestFailure::Silence(self.unavailable(format!("{} did not answer in time", self.endpoint)));
         let answer = match wait {
-            Wait::Small => timeout(self.timeouts.small, self.http.send(request, None)).await.map_err(|_| late())?,
-            Wait::Completing => {
+            ResponseTimeout::Small => {
+                timeout(self.timeouts.small, self.http.send(request, None)).await.map_err(|_| late())?
+            }
+            ResponseTimeout::Completing => {
                 timeout(self.timeouts.data * 3, self.http.send(request, None)).await.map_err(|_| late())?
             }
-            Wait::Data => self.http.send(request, Some(self.timeouts.silence(length))).await,
+            ResponseTimeout::Data => self.http.send(request, Some(self.timeouts.silence(length))).await,
         };
-        let answer = answer.map_err(|error| Refusal::Silence(self.silence(&error)))?;
+        let answer = answer.map_err(|error| RequestFailure::Silence(self.silence(&error)))?;
         if answer.status().is_success() {
             return Ok(answer);
         }
@@ -220,16 +224,16 @@ impl Service {
         if let Some(proxy) = self.http.reading_proxy(&self.endpoint)
             && let Some(error) = proxy_refusal(&proxy, &self.store, (status, is_html(&head.headers)))
         {
-            return Err(Refusal::Silence(error));
+            return Err(RequestFailure::Silence(error));
         }
         let body = self.read_whole(body).await.unwrap_or_default();
         let body = String::from_utf8_lossy(&body).into_owned();
-        Err(Refusal::Answer { status, headers: head.headers, body })
+        Err(RequestFailure::Answer { status, headers: head.headers, body })
     }
 
     fn silence(&self, error: &SendError) -> StoreError {
         tls_refusal(self.kind, (&self.store, &self.endpoint), error)
-            .unwrap_or_else(|| self.unavailable(format!("{}: {}", self.endpoint, chain_words(error))))
+            .unwrap_or_else(|| self.unavailable(format!("{}: {}", self.endpoint, describe_causes(error))))
     }
 
     /// What an answer with an object's bytes, or its head alone, says: how many come, and of what. `version` is the
@@ -247,15 +251,15 @@ impl Service {
     pub(crate) async fn get_from(
         &self,
         store: &dyn ObjectStore,
-        question: Question,
+        question: CloudRequest,
         (key, offset): (&ObjectKey, u64),
         version: &str,
-        outcome: impl Fn(Refusal) -> StoreError + Send,
+        outcome: impl Fn(RequestFailure) -> StoreError + Send,
     ) -> Result<ObjectStream, StoreError> {
         let question = if offset > 0 { question.header("range", format!("bytes={offset}-")) } else { question };
         let answer = match self.ask(&question).await {
             Ok(answer) => answer,
-            Err(Refusal::Answer { status: 416, .. }) => return empty_rest(store, key, offset).await,
+            Err(RequestFailure::Answer { status: 416, .. }) => return empty_rest(store, key, offset).await,
             Err(refusal) => return Err(outcome(refusal)),
         };
         let (length, meta) = self.meta_of(answer.headers(), version)?;
@@ -267,8 +271,8 @@ impl Service {
     }
 
     /// The service's clock, from any answer.
-    pub(crate) async fn ask_time(&self, url: String) -> Result<Option<Timestamp>, Refusal> {
-        match self.ask_whole(&Question::new(Method::GET, url)).await {
+    pub(crate) async fn ask_time(&self, url: String) -> Result<Option<Timestamp>, RequestFailure> {
+        match self.ask_whole(&CloudRequest::new(Method::GET, url)).await {
             Ok((headers, _)) => Ok(time_of(&headers)),
             Err(refusal) => match refusal.time() {
                 Some(time) => Ok(Some(time)),
@@ -362,12 +366,12 @@ pub(crate) async fn read_crc32(store: &dyn ObjectStore, key: &ObjectKey) -> Resu
 
 /// What a service lists, by the full names that it has.
 #[derive(Debug, Default)]
-pub(crate) struct Names {
+pub(crate) struct ListedNames {
     pub(crate) objects: Vec<(String, u64, Option<Timestamp>)>,
     pub(crate) groups: Vec<String>,
 }
 
-impl Names {
+impl ListedNames {
     /// Forgets what lies below a directory.
     pub(crate) fn drop_below(&mut self, directory: &str) {
         self.objects.retain(|(name, ..)| !name.starts_with(directory));
@@ -491,7 +495,7 @@ pub(crate) enum TokenCheck {
 
 /// What a failure to get a token means.
 pub(crate) fn token_failure(store: &str, error: &(dyn Error + 'static), check: TokenCheck) -> StoreError {
-    let (store, words) = (store.to_owned(), format!("no token could be obtained: {}", chain_words(error)));
+    let (store, words) = (store.to_owned(), format!("no token could be obtained: {}", describe_causes(error)));
     let (TokenCheck::Keys(looked_at) | TokenCheck::NoKeys(looked_at)) = check;
     // Neither its type nor the status is public.
     let is_refused = ["status code: 400", "status code: 401", "status code: 403", "status code: 404"];
@@ -558,7 +562,7 @@ pub(crate) mod tests {
 
     #[test]
     fn pages_are_cut_where_the_next_one_can_go_on() {
-        let names = |objects: &[&str], groups: &[&str]| Names {
+        let names = |objects: &[&str], groups: &[&str]| ListedNames {
             objects: objects.iter().map(|name| ((*name).to_owned(), 0, None)).collect(),
             groups: groups.iter().map(|name| (*name).to_owned()).collect(),
         };

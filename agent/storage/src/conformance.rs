@@ -281,11 +281,11 @@ impl ConformancePrefix<'_> {
 
     async fn check_abort(&self) -> ConformanceResult {
         let key = self.key("uploads/aborted")?;
-        for from_elsewhere in [false, true] {
+        for value_from_message in [false, true] {
             let upload = self.store.begin_upload(&key).await.map_err(told("begin"))?;
             let part = Part { number: 1, offset: 0, body: pattern(100, 12) };
             let receipt = upload.put_part(part).await.map_err(told("part"))?;
-            if from_elsewhere {
+            if value_from_message {
                 self.store.abort_upload(&upload.pending()).await.map_err(told("abort from elsewhere"))?;
                 self.store.abort_upload(&upload.pending()).await.map_err(told("abort from elsewhere, twice"))?;
             }

@@ -22,7 +22,10 @@ pub use self::credentials::GcsKey;
 use self::credentials::{GcsIdentity, TokenSource};
 use self::upload::GcsUpload;
 use crate::address::{check_endpoint, check_prefix, connect_http};
-use crate::cloud::{Names, Question, Refusal, Service, TokenHttp, Wait, encode, first_group, page_entries};
+use crate::cloud::{
+    CloudRequest, CloudService, ListedNames, RequestFailure, ResponseTimeout, TokenHttp, encode, first_group,
+    page_entries,
+};
 use crate::error::StoreError;
 use crate::http::Timeouts;
 use crate::key::{ObjectKey, RESERVED_SEGMENT};
@@ -62,7 +65,7 @@ pub struct GcsStore {
 
 #[derive(Debug)]
 struct GcsBucket {
-    service: Arc<Service>,
+    service: Arc<CloudService>,
     name: String,
     /// Empty, or ends in `/`.
     prefix: String,
@@ -151,11 +154,11 @@ impl GcsStore {
         let tokens = if is_encrypted { credentials::open(key, &bucket, token_http)? } else { TokenSource::None };
         let store = format!("gs://{bucket}/{prefix}").trim_end_matches('/').to_owned();
         let identity = Box::new(GcsIdentity { store: store.clone(), tokens });
-        let service = Arc::new(Service { kind: KIND, store, endpoint, http, timeouts, identity });
+        let service = Arc::new(CloudService { kind: KIND, store, endpoint, http, timeouts, identity });
         Ok(Self { bucket: Arc::new(GcsBucket { service, name: bucket, prefix, object_lock }) })
     }
 
-    fn service(&self) -> &Arc<Service> {
+    fn service(&self) -> &Arc<CloudService> {
         &self.bucket.service
     }
 
@@ -189,7 +192,7 @@ impl GcsStore {
         }
     }
 
-    fn outcome(&self, refusal: Refusal, key: Option<&ObjectKey>) -> StoreError {
+    fn outcome(&self, refusal: RequestFailure, key: Option<&ObjectKey>) -> StoreError {
         refusals::outcome(&self.bucket, refusal, key)
     }
 
@@ -199,7 +202,7 @@ impl GcsStore {
     }
 
     async fn fetch(&self, name: &str, key: &ObjectKey) -> Result<GcsObject, StoreError> {
-        let answer = self.service().ask_whole(&Question::new(Method::GET, self.url_of(Some(name)))).await;
+        let answer = self.service().ask_whole(&CloudRequest::new(Method::GET, self.url_of(Some(name)))).await;
         let (_, body) = answer.map_err(|refusal| self.outcome(refusal, Some(key)))?;
         self.parse(&body)
     }
@@ -221,10 +224,11 @@ impl GcsStore {
              --{boundary}\r\nContent-Type: application/octet-stream\r\n\r\n"
         );
         let tail = format!("\r\n--{boundary}--\r\n");
-        let question =
-            Question::new(Method::POST, url).header("content-type", format!("multipart/related; boundary={boundary}"));
+        let question = CloudRequest::new(Method::POST, url)
+            .header("content-type", format!("multipart/related; boundary={boundary}"));
         let body = vec![Bytes::from(head), body, Bytes::from(tail)];
-        let question = Question { body, wait: Wait::Data, is_repeatable: mode == PutMode::Overwrite, ..question };
+        let question =
+            CloudRequest { body, wait: ResponseTimeout::Data, is_repeatable: mode == PutMode::Overwrite, ..question };
         let answer = service.ask_whole(&question).await;
         let (_, answer) = answer.map_err(|refusal| match self.outcome(refusal, Some(key)) {
             // What is held is there, whichever of both the service looks at first.
@@ -238,7 +242,7 @@ impl GcsStore {
 
     /// Deletes by the full name; succeeds if there is none.
     async fn remove(&self, name: &str, key: &ObjectKey) -> Result<(), StoreError> {
-        let answer = self.service().ask(&Question::new(Method::DELETE, self.url_of(Some(name)))).await;
+        let answer = self.service().ask(&CloudRequest::new(Method::DELETE, self.url_of(Some(name)))).await;
         match answer.map_err(|refusal| self.outcome(refusal, Some(key))) {
             Ok(_) | Err(StoreError::NotFound { .. }) => Ok(()),
             Err(error) => Err(error),
@@ -252,7 +256,7 @@ impl GcsStore {
         prefix: &str,
         is_grouped: bool,
         begin: Option<&str>,
-    ) -> Result<(Names, Option<String>), StoreError> {
+    ) -> Result<(ListedNames, Option<String>), StoreError> {
         let mut url = format!("{}?maxResults={}&prefix={}", self.url_of(None), page_entries(), encode(prefix));
         url += "&fields=items(name,size,generation,updated),prefixes,nextPageToken";
         if is_grouped {
@@ -264,7 +268,7 @@ impl GcsStore {
         let mut token = None;
         loop {
             let page = token.as_deref().map(|token| format!("&pageToken={}", encode(token))).unwrap_or_default();
-            let answer = self.service().ask_whole(&Question::new(Method::GET, format!("{url}{page}"))).await;
+            let answer = self.service().ask_whole(&CloudRequest::new(Method::GET, format!("{url}{page}"))).await;
             let (_, body) = answer.map_err(|refusal| self.outcome(refusal, None))?;
             let GcsListing { items, prefixes, next_page_token } = self.parse(&body)?;
             token = next_page_token.filter(|token| !token.is_empty());
@@ -273,7 +277,7 @@ impl GcsStore {
             }
             let objects =
                 items.into_iter().map(|item| (item.size(), item)).map(|(size, item)| (item.name, size, item.updated));
-            let mut names = Names { objects: objects.collect(), groups: prefixes };
+            let mut names = ListedNames { objects: objects.collect(), groups: prefixes };
             let next = names.cut(PAGE_ENTRIES, token.is_some());
             return Ok((names, next));
         }
@@ -297,7 +301,7 @@ impl ObjectStore for GcsStore {
     async fn get_from(&self, key: &ObjectKey, offset: u64) -> Result<ObjectStream, StoreError> {
         let url = format!("{}?alt=media", self.url_of(Some(&self.full_name(key))));
         let outcome = |refusal| self.outcome(refusal, Some(key));
-        let question = Question::new(Method::GET, url);
+        let question = CloudRequest::new(Method::GET, url);
         self.service().get_from(self, question, (key, offset), "x-goog-generation", outcome).await
     }
 
@@ -348,7 +352,7 @@ impl ObjectStore for GcsStore {
         if self.bucket.object_lock.is_none() {
             return Ok(());
         }
-        let question = Question::new(Method::GET, format!("{}?fields=objectRetention", self.bucket_url()));
+        let question = CloudRequest::new(Method::GET, format!("{}?fields=objectRetention", self.bucket_url()));
         let answer = self.service().ask_whole(&question).await;
         let (_, body) = answer.map_err(|refusal| self.outcome(refusal, None))?;
         let BucketDocument { object_retention } = self.parse(&body)?;

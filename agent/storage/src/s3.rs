@@ -2,11 +2,11 @@
 //! of the outcomes of [`StoreError`] in [`errors`]; this file only asks. Network I/O.
 
 mod answers;
+mod call_options;
 mod client;
 mod errors;
 mod features;
 mod http;
-mod manner;
 mod upload;
 
 use std::sync::{Arc, Mutex, PoisonError};

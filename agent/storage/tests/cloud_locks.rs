@@ -38,10 +38,10 @@ impl ReceivedRequest {
 }
 
 /// Gives status, headers and body for the last of these requests.
-type Answers = fn(&[ReceivedRequest]) -> (u16, String, String);
+type MockResponder = fn(&[ReceivedRequest]) -> (u16, String, String);
 
 /// A service on loopback; its address, and what it was asked.
-async fn serve(answers: Answers) -> (String, Arc<Mutex<Vec<ReceivedRequest>>>) {
+async fn serve(answers: MockResponder) -> (String, Arc<Mutex<Vec<ReceivedRequest>>>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let endpoint = format!("http://{}", listener.local_addr().unwrap());
     let requests = Arc::new(Mutex::new(Vec::new()));
@@ -238,7 +238,7 @@ async fn a_deletion_that_a_lock_forbids_is_told_as_one() {
 
 #[tokio::test]
 async fn a_bucket_without_locks_says_so_before_anything_is_written() {
-    let azures: [(Answers, Option<&str>); 3] = [
+    let azures: [(MockResponder, Option<&str>); 3] = [
         (|_| (200, "x-ms-immutable-storage-with-versioning-enabled: true\r\n".to_owned(), String::new()), None),
         (
             |_| (200, "x-ms-immutable-storage-with-versioning-enabled: false\r\n".to_owned(), String::new()),
@@ -254,7 +254,7 @@ async fn a_bucket_without_locks_says_so_before_anything_is_written() {
         see(azure(&endpoint, lock(ObjectLockMode::Compliance)).check_lock().await, expected);
         assert_eq!(requests.lock().unwrap()[0].line, "HEAD /backups/etcd?restype=container");
     }
-    let googles: [(Answers, Option<&str>); 3] = [
+    let googles: [(MockResponder, Option<&str>); 3] = [
         (|_| (200, String::new(), r#"{"objectRetention": {"mode": "Enabled"}}"#.to_owned()), None),
         (|_| (200, String::new(), "{}".to_owned()), Some("spec.gcs.objectLock")),
         (

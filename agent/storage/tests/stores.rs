@@ -24,7 +24,7 @@ mod full;
 
 use std::time::{Duration, Instant};
 
-use candidate::{Candidate, Etcd, Tried, directory_of};
+use candidate::{CandidateStore, FilledEtcd, RunningStore, directory_of};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use lifeboat_storage::{ObjectKey, ObjectStore, PutMode, conformance};
@@ -74,10 +74,10 @@ async fn count_winners(store: &dyn ObjectStore, round: usize) -> usize {
 }
 
 /// What came of one store: its row, and what it should have kept.
-async fn attempt(candidate: Candidate, etcd: &Etcd) -> (String, Vec<String>) {
-    let Candidate { name, start } = candidate;
+async fn attempt(candidate: CandidateStore, etcd: &FilledEtcd) -> (String, Vec<String>) {
+    let CandidateStore { name, start } = candidate;
     let begun = Instant::now();
-    let mut tried: Tried = start.await;
+    let mut tried: RunningStore = start.await;
     let (conditions, others): (Vec<_>, Vec<_>) = conformance::survey(tried.store.as_ref())
         .await
         .into_iter()
@@ -104,7 +104,7 @@ async fn attempt(candidate: Candidate, etcd: &Etcd) -> (String, Vec<String>) {
 #[ignore = "needs the servers that `make stores` brings"]
 async fn stores_are_tried() {
     let stores = directory_of("LIFEBOAT_STORES", "../../target/stores");
-    let etcd = Etcd::start();
+    let etcd = FilledEtcd::start();
     let (mut table, mut broken) = (String::new(), Vec::new());
     for candidate in buckets::find(&stores).into_iter().chain(clouds::find()).chain(directories::find()) {
         let (row, words) = attempt(candidate, &etcd).await;

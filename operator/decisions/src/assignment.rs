@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use lifeboat_crds::backup::MemberPolicy;
 use lifeboat_crds::{Assignment, Execution, NodeName};
 
-use crate::{SILENCE, TrackedMember};
+use crate::{SILENCE, TrackedAgent};
 
 /// What is asked of a node for a backup.
 #[derive(Clone, Debug, PartialEq)]
@@ -32,7 +32,7 @@ pub struct NodeCriteria<'a> {
 }
 
 /// Chooses the node for a backup.
-pub fn choose_node(members: &[TrackedMember], wanted: &NodeCriteria<'_>) -> Result<NodeName, String> {
+pub fn choose_node(members: &[TrackedAgent], wanted: &NodeCriteria<'_>) -> Result<NodeName, String> {
     let candidates = members.iter().filter(|seen| wanted.pinned.is_none_or(|node| node_of(seen) == *node));
     let able = candidates.clone().filter(|seen| member_obstacle(seen).is_none() && may_write(seen, wanted.owners));
     let best = able.min_by_key(|seen| preference(seen, wanted));
@@ -40,18 +40,18 @@ pub fn choose_node(members: &[TrackedMember], wanted: &NodeCriteria<'_>) -> Resu
 }
 
 /// Whether a node's host is among those that own the location; where it is not known who does, any is.
-fn may_write(seen: &TrackedMember, owners: Option<&[String]>) -> bool {
+fn may_write(seen: &TrackedAgent, owners: Option<&[String]>) -> bool {
     owners.is_none_or(|owners| host_of(seen).is_some_and(|host| owners.contains(host)))
 }
 
 /// The identity of a node's host, as its agent told it.
-pub fn host_of(seen: &TrackedMember) -> Option<&String> {
+pub fn host_of(seen: &TrackedAgent) -> Option<&String> {
     seen.member.status.as_ref()?.facts.host_id.as_ref()
 }
 
 /// Why no backup can be taken from a member; `None` where it can. Does not change while nothing changes.
-pub fn member_obstacle(seen: &TrackedMember) -> Option<String> {
-    let TrackedMember { member, unchanged_for } = seen;
+pub fn member_obstacle(seen: &TrackedAgent) -> Option<String> {
+    let TrackedAgent { member, unchanged_for } = seen;
     let facts = member.status.as_ref().map(|status| &status.facts);
     let Some(facts) = facts.filter(|facts| facts.heartbeat_time.is_some()) else {
         return Some("its agent has not reported yet".to_owned());
@@ -74,7 +74,7 @@ pub fn member_obstacle(seen: &TrackedMember) -> Option<String> {
 ///
 /// An owner of the location where one is there: it adds the hosts of new masters, which would be refused themselves.
 pub fn choose_agent(
-    members: &[TrackedMember],
+    members: &[TrackedAgent],
     previous: Option<&NodeName>,
     owners: Option<&[String]>,
 ) -> Option<NodeName> {
@@ -85,22 +85,22 @@ pub fn choose_agent(
 
 /// Chooses the agent for the first task about an object: always the same one for a `uid`, and each as often as any
 /// other.
-pub fn share_agent(members: &[TrackedMember], uid: &str, owners: Option<&[String]>) -> Option<NodeName> {
+pub fn share_agent(members: &[TrackedAgent], uid: &str, owners: Option<&[String]>) -> Option<NodeName> {
     let nodes = able_agents(members, owners);
     let number = uid.bytes().fold(0_usize, |number, byte| number.wrapping_mul(31).wrapping_add(usize::from(byte)));
     nodes.iter().nth(number.checked_rem(nodes.len())?).cloned()
 }
 
 /// The agents that were heard of lately: the owners of the location, where one of them is there.
-fn able_agents(members: &[TrackedMember], owners: Option<&[String]>) -> BTreeSet<NodeName> {
+fn able_agents(members: &[TrackedAgent], owners: Option<&[String]>) -> BTreeSet<NodeName> {
     let fresh = || members.iter().filter(|seen| has_fresh_agent(seen));
     let nodes: BTreeSet<NodeName> = fresh().filter(|seen| may_write(seen, owners)).map(node_of).collect();
     if nodes.is_empty() { fresh().map(node_of).collect() } else { nodes }
 }
 
 /// Whether the agent of a node was heard of lately.
-pub fn has_fresh_agent(seen: &TrackedMember) -> bool {
-    let TrackedMember { member, unchanged_for } = seen;
+pub fn has_fresh_agent(seen: &TrackedAgent) -> bool {
+    let TrackedAgent { member, unchanged_for } = seen;
     let heartbeat = member.status.as_ref().and_then(|status| status.facts.heartbeat_time.as_ref());
     heartbeat.is_some() && *unchanged_for < SILENCE
 }
@@ -114,14 +114,14 @@ pub fn next_attempt<R>(assignment: Option<&Assignment>, execution: Option<&Execu
     assigned.max(executed).saturating_add(1)
 }
 
-pub fn node_of(seen: &TrackedMember) -> NodeName {
+pub fn node_of(seen: &TrackedAgent) -> NodeName {
     NodeName(seen.member.metadata.name.clone().unwrap_or_default())
 }
 
 /// Sorts healthy candidates, best first.
 type NodePreference = (bool, bool, bool, bool, u32, bool, Option<Timestamp>, NodeName);
 
-fn preference(seen: &TrackedMember, wanted: &NodeCriteria<'_>) -> NodePreference {
+fn preference(seen: &TrackedAgent, wanted: &NodeCriteria<'_>) -> NodePreference {
     let NodeCriteria { pinned: _, owners: _, policy, failed_last, spool, busy, last_used } = wanted;
     let node = node_of(seen);
     let facts = seen.member.status.as_ref().map(|status| &status.facts);
@@ -151,7 +151,7 @@ fn preference(seen: &TrackedMember, wanted: &NodeCriteria<'_>) -> NodePreference
     )
 }
 
-fn no_node<'a>(candidates: impl Iterator<Item = &'a TrackedMember>, wanted: &NodeCriteria<'_>) -> String {
+fn no_node<'a>(candidates: impl Iterator<Item = &'a TrackedAgent>, wanted: &NodeCriteria<'_>) -> String {
     let NodeCriteria { pinned, owners, policy: _, failed_last: _, spool: _, busy: _, last_used: _ } = wanted;
     let no_owner = || {
         "its host is not among those that may write in the location yet; the next probe of the location adds it"

@@ -3,13 +3,13 @@ use crate::situation::{at, healthy, member};
 use serde_json::{Value, json};
 use std::time::Duration;
 
-fn silent(mut seen: TrackedMember) -> TrackedMember {
+fn silent(mut seen: TrackedAgent) -> TrackedAgent {
     seen.unchanged_for = SILENCE;
     seen
 }
 
 struct AssignmentCase {
-    members: Vec<TrackedMember>,
+    members: Vec<TrackedAgent>,
     policy: MemberPolicy,
     pinned: Option<NodeName>,
     failed_last: Option<NodeName>,
@@ -17,7 +17,7 @@ struct AssignmentCase {
     last_used: BTreeMap<NodeName, Timestamp>,
 }
 
-fn of(members: Vec<TrackedMember>) -> AssignmentCase {
+fn of(members: Vec<TrackedAgent>) -> AssignmentCase {
     AssignmentCase {
         members,
         policy: MemberPolicy::PreferFollower,
@@ -28,7 +28,7 @@ fn of(members: Vec<TrackedMember>) -> AssignmentCase {
     }
 }
 
-fn three(more: [Value; 3]) -> Vec<TrackedMember> {
+fn three(more: [Value; 3]) -> Vec<TrackedAgent> {
     more.into_iter().enumerate().map(|(index, more)| healthy(&format!("m{index}"), more)).collect()
 }
 

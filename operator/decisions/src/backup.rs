@@ -10,7 +10,7 @@ mod catalog;
 pub mod finished;
 mod obstacles;
 
-pub use catalog::{ArchiveObservation, concerns, missing_mark};
+pub use catalog::{ArchiveObservation, mentions_backups, missing_mark};
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -25,9 +25,9 @@ use lifeboat_crds::{
 };
 
 use crate::assignment::{NodeCriteria, choose_node, next_attempt};
-use crate::conditions::{ReadyState, Shown, condition_since, human_duration, merge_conditions};
+use crate::conditions::{ConditionDraft, ReadyState, condition_since, human_duration, merge_conditions};
 use crate::event::EventDraft;
-use crate::{LocationView, TrackedMember, after, horizon, until};
+use crate::{LocationView, TrackedAgent, after, horizon, until};
 pub(crate) use attempts::is_permanent;
 use attempts::{AttemptState, attempt_state, note_failure, retry_time};
 use catalog::CopiedRecord;
@@ -42,7 +42,7 @@ pub struct ObservedBackup {
     pub backup: EtcdBackup,
     pub location: LocationView,
     /// Every member.
-    pub members: Vec<TrackedMember>,
+    pub members: Vec<TrackedAgent>,
     /// Running backups by node, without this one.
     pub busy: BTreeMap<NodeName, u32>,
     /// Newest assignment by node.
@@ -504,7 +504,7 @@ impl<'o> BackupEvaluation<'o> {
                 let (reason, message) = (error.reason(), error.message.clone());
                 status.failure = Some(error);
                 let mut shown = ReadyState::failed(reason, &message).shown();
-                shown.push(Shown::new(ConditionType::Failed, true, reason, message));
+                shown.push(ConditionDraft::new(ConditionType::Failed, true, reason, message));
                 (shown, "Failed", None)
             }
         };

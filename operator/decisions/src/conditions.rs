@@ -7,7 +7,7 @@ use jiff::{SignedDuration, Timestamp};
 use lifeboat_crds::condition::find;
 use lifeboat_crds::{Condition, ConditionStatus, ConditionType, Reason};
 
-pub use lifeboat_crds::condition::{Shown, is_true, merge_conditions};
+pub use lifeboat_crds::condition::{ConditionDraft, is_true, merge_conditions};
 
 use crate::after;
 
@@ -128,19 +128,25 @@ impl ReadyState {
     }
 
     /// The conditions that say so.
-    pub fn shown(&self) -> Vec<Shown> {
+    pub fn shown(&self) -> Vec<ConditionDraft> {
         use ConditionType::{Ready, Reconciling, Stalled};
         match self {
-            Self::Current { reason, message } => vec![Shown::new(Ready, true, (*reason).into(), message)],
+            Self::Current { reason, message } => vec![ConditionDraft::new(Ready, true, (*reason).into(), message)],
             Self::InProgress { ready, reason, message } => {
                 let status = match ready {
                     NotReadyStatus::False => ConditionStatus::False,
                     NotReadyStatus::Unknown => ConditionStatus::Unknown,
                 };
-                vec![Shown::new(Ready, status, *reason, message), Shown::new(Reconciling, true, *reason, message)]
+                vec![
+                    ConditionDraft::new(Ready, status, *reason, message),
+                    ConditionDraft::new(Reconciling, true, *reason, message),
+                ]
             }
             Self::Failed { reason, message } => {
-                vec![Shown::new(Ready, false, *reason, message), Shown::new(Stalled, true, *reason, message)]
+                vec![
+                    ConditionDraft::new(Ready, false, *reason, message),
+                    ConditionDraft::new(Stalled, true, *reason, message),
+                ]
             }
         }
     }

@@ -45,7 +45,7 @@ impl LocationView {
 
 /// A member, and how long its agent's heartbeat stood still before our eyes.
 #[derive(Clone, Debug, PartialEq)]
-pub struct TrackedMember {
+pub struct TrackedAgent {
     pub member: EtcdMember,
     /// How long its heartbeat was seen unchanged.
     pub unchanged_for: Duration,

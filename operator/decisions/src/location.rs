@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use lifeboat_crds::event::EventReason;
-use lifeboat_crds::location::{AccessMode, LocationResult, S3Location, Sight, take_over};
+use lifeboat_crds::location::{AccessMode, DirectoryView, LocationResult, S3Location, take_over};
 use lifeboat_crds::{
     Assignment, ConditionStatus, ConditionType, EtcdBackup, EtcdBackupLocation, EtcdBackupLocationSpec,
     EtcdBackupLocationStatus, Reason, Task, Time,
@@ -22,7 +22,7 @@ use lifeboat_crds::{
 
 use crate::conditions::{ReadyState, condition_since, end_of_grace, is_observed, merge_conditions, unready_since};
 use crate::event::EventDraft;
-use crate::{TrackedMember, until};
+use crate::{TrackedAgent, until};
 use tasks::{LocationTaskInput, LocationTaskPlan, plan_task};
 use verdict::LocationHealth;
 
@@ -34,12 +34,13 @@ const UNANSWERED: i32 = 3;
 pub struct ObservedLocation {
     pub location: EtcdBackupLocation,
     /// Every member.
-    pub members: Vec<TrackedMember>,
+    pub members: Vec<TrackedAgent>,
     /// How long assignment and execution were seen unchanged.
     pub execution_unchanged_for: Duration,
     /// When the newest run on it was seen to end well.
     pub newest_completion: Option<Timestamp>,
-    /// When a try at a run on it was last seen to fail for a reason that may be the location's ([`may_be_to_blame`]).
+    /// When a try at a run on it was last seen to fail for a reason that may be the location's
+    /// ([`is_location_failure`]).
     pub newest_failure: Option<Timestamp>,
     /// When an agent was last seen to miss archives that no listing had missed ([`found_loss`]), in whichever location.
     pub newest_loss: Option<Timestamp>,
@@ -122,8 +123,8 @@ pub fn decide_location(observed: &ObservedLocation, now: Timestamp) -> LocationD
     status.execution = None;
     status.provider = Some(location.spec.provider().to_owned());
     let mut events = tell(&before, &verdict);
-    events.extend(listing::tell_imports(&before));
-    events.extend(listing::tell_orphans(&before));
+    events.extend(listing::imports_event(&before));
+    events.extend(listing::orphans_event(&before));
     // The grace of a missing Secret ends without anything happening.
     let grace = verdict.trouble().and_then(|_| end_of_grace(unready_since, now)).map(|end| until(end, now));
     let requeue_after = grace.map_or(look_again, |grace| grace.min(look_again));
@@ -161,7 +162,7 @@ fn remarks(
             "the bucket keeps versions: deleted backups take room until a lifecycle rule removes old versions"
                 .to_owned()
         }),
-        if is_read_only { None } else { listing::former_words(former) },
+        if is_read_only { None } else { listing::former_schedules_note(former) },
     ];
     notes.into_iter().flatten().collect()
 }
@@ -178,7 +179,7 @@ pub fn refuses_archives(spec: &EtcdBackupLocationSpec, name: &str) -> Option<Str
 }
 
 /// Whether a run that failed for this reason says that its location should be tried out.
-pub fn may_be_to_blame(reason: Reason) -> bool {
+pub fn is_location_failure(reason: Reason) -> bool {
     use Reason::{
         AccessDenied, CredentialsMissing, EncryptionKeyMissing, LocationFull, LocationUnavailable, OwnedByAnother,
         UploadFailed,
@@ -272,7 +273,7 @@ fn copy_facts(status: &mut EtcdBackupLocationStatus, generation: i64) {
     status.backups = backups.or(status.backups.take());
     status.owner = owner.or(status.owner.take());
     if let Some(directory_id) = directory_id {
-        directory_views::note(&mut status.sights, Sight { node_name: asked.node_name.clone(), directory_id });
+        directory_views::note(&mut status.sights, DirectoryView { node_name: asked.node_name.clone(), directory_id });
     }
     if tasks::is_listing(asked.task) {
         listing::note_pass(status, asked.time, catalog, error);

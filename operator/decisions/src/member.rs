@@ -7,12 +7,12 @@ use lifeboat_crds::member::{Agreement, Divergence};
 use lifeboat_crds::{Condition, EtcdMember, Reason};
 
 use crate::conditions::{ReadyReason, ReadyState, merge_conditions};
-use crate::{SILENCE, TrackedMember};
+use crate::{SILENCE, TrackedAgent};
 
 /// A member to be judged.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ObservedMember {
-    pub seen: TrackedMember,
+    pub seen: TrackedAgent,
     /// What every master's agent found when it last found the members equal.
     pub agreements: Vec<Agreement>,
 }
@@ -30,7 +30,7 @@ pub struct MemberDecision {
 /// Judges a member.
 pub fn decide_member(observed: &ObservedMember, now: Timestamp) -> MemberDecision {
     let ObservedMember { seen, agreements } = observed;
-    let TrackedMember { member, unchanged_for } = seen;
+    let TrackedAgent { member, unchanged_for } = seen;
     let generation = member.metadata.generation.unwrap_or(0);
     let previous = member.status.as_ref().map_or(&[][..], |status| &status.conditions);
     let conditions = merge_conditions(previous, &judge(member, *unchanged_for, agreements).shown(), generation, now);

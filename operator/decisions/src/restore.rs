@@ -24,7 +24,7 @@ mod versions;
 pub mod workers;
 
 pub use composing::compose_plan;
-pub use findings::{PlanGrounds, Planner, near_quota_words, room_needed, safety_backup_finding};
+pub use findings::{PlanAuthor, PlanInput, near_quota_warning, room_needed, safety_backup_finding};
 pub use lifetime::{has_ended, pinned_backup};
 pub use source::is_candidate;
 
@@ -40,8 +40,8 @@ use lifeboat_crds::{
 
 use self::kubelets::{KubeletPodChanges, ObservedWorker};
 use self::leases::NodeLease;
-use crate::TrackedMember;
-use crate::conditions::{ReadyState, Shown, merge_conditions};
+use crate::TrackedAgent;
+use crate::conditions::{ConditionDraft, ReadyState, merge_conditions};
 use crate::event::EventDraft;
 
 /// What is known around a restore.
@@ -53,16 +53,17 @@ pub struct ObservedRestore<'o> {
     /// Every location, by name.
     pub locations: BTreeMap<String, EtcdBackupLocation>,
     /// Every member.
-    pub members: Vec<TrackedMember>,
+    pub members: Vec<TrackedAgent>,
     /// Every other restore.
     pub others: Vec<EtcdRestore>,
     /// How long assignment and execution were seen unchanged.
     pub execution_unchanged_for: Duration,
-    /// Leases of the nodes, where they were read ([`workers::next_look`]).
+    /// Leases of the nodes, where they were read ([`workers::next_lease_check`]).
     pub leases: Option<Vec<NodeLease>>,
     /// Whether the operator may restart the kubelets of workers.
     pub may_restart_workers: bool,
-    /// The worker whose turn it is to have its kubelet restarted, where it was looked at ([`kubelets::whose_turn`]).
+    /// The worker whose turn it is to have its kubelet restarted, where it was looked at
+    /// ([`kubelets::worker_to_observe`]).
     pub turn: Option<ObservedWorker>,
 }
 
@@ -142,7 +143,7 @@ enum ConditionsUpdate {
     /// Like this.
     Shown {
         /// Every condition.
-        shown: Vec<Shown>,
+        shown: Vec<ConditionDraft>,
         /// When to look again if nothing happens.
         look_again: Option<Duration>,
     },
@@ -217,7 +218,7 @@ impl<'o> RestoreEvaluation<'o> {
         status.kind = Some(asked.kind().to_owned());
         // The agents' part.
         status.nodes = Vec::new();
-        let requeue_after = requeue_after.or_else(|| workers::next_look(&status, now));
+        let requeue_after = requeue_after.or_else(|| workers::next_lease_check(&status, now));
         RestoreDecision { status, events, pods, requeue_after }
     }
 }

@@ -1,4 +1,4 @@
-use super::kubelets::{KubeletPod, KubeletPodState, ObservedKubeletPod, whose_turn};
+use super::kubelets::{KubeletPod, KubeletPodState, ObservedKubeletPod, worker_to_observe};
 use super::*;
 use crate::situation::{
     ExpectedReady, assert_shown, assert_sound, at, backup, condition, healthy, is_true as shows, location, merge,
@@ -20,7 +20,7 @@ struct RestoreScenario {
     restore: EtcdRestore,
     backups: Vec<EtcdBackup>,
     locations: Vec<EtcdBackupLocation>,
-    members: Vec<TrackedMember>,
+    members: Vec<TrackedAgent>,
     others: Vec<EtcdRestore>,
     unchanged_for: Duration,
     /// Second at which agents wrote last; now where that is not said.
@@ -31,7 +31,7 @@ struct RestoreScenario {
     turn: Option<ObservedWorker>,
 }
 
-fn master(node: &str, more: Value) -> TrackedMember {
+fn master(node: &str, more: Value) -> TrackedAgent {
     let mut facts = json!({"name": node, "version": "3.6.5", "platform": "StaticPods", "toolVersions": {"3.6": "3.6.5"},
         "freeBytes": {"dataDir": 50_000_000_000_i64}});
     merge(&mut facts, more);
@@ -478,7 +478,7 @@ impl SimulatedWorkers {
     /// Shows the world what an operator sees now.
     fn show(&self, world: &mut RestoreScenario, second: i64) {
         world.leases = Some(Self::NODES.iter().map(|node| (*node, second)).collect());
-        let node = whose_turn(&world.observed(second));
+        let node = worker_to_observe(&world.observed(second));
         world.turn = node.map(|node| ObservedWorker { node, is_ready: true, pods: self.pods.clone() });
     }
 

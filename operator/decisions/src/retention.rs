@@ -17,14 +17,14 @@ use lifeboat_crds::backup::ExpiryDecision;
 use lifeboat_crds::schedule::Retention;
 
 pub use objects::{
-    ExpiryUpdate, ObservedRetention, PastRestore, ScheduledRun, decide_retention, is_asked_to_go, is_covered,
-    is_of_earlier, is_remaining, is_void, last_restore, past_restores, scheduled_run,
+    ExpiryUpdate, ObservedRetention, PastRestore, ScheduledRun, decide_retention, is_covered, is_deletion_requested,
+    is_from_earlier_schedule, is_remaining, is_void, last_restore, past_restores, scheduled_run,
 };
-pub use reasons::{RetentionReason, policy_words};
+pub use reasons::{RetentionReason, describe_policy};
 
 use crate::after;
 use buckets::{KeepReasonsBySlot, kept_by_rules};
-use reasons::rules_words;
+use reasons::describe_rules;
 
 /// Most archives that are looked at before another goes.
 const MOST_REMAINING: usize = 16;
@@ -189,7 +189,7 @@ fn judge_one(
                         RetentionDecision::keep(vec![RetentionReason::YoungEnough { days }])
                     }
                     Some(_) | None => {
-                        RetentionDecision::expire(RetentionReason::NoRule { policy: rules_words(policy) })
+                        RetentionDecision::expire(RetentionReason::NoRule { policy: describe_rules(policy) })
                     }
                 },
                 (Some(why), _, None) => RetentionDecision::expire(why),

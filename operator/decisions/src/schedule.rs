@@ -20,7 +20,7 @@ use lifeboat_crds::{
 };
 
 use crate::conditions::{
-    ReadyState, Shown, condition_since, end_of_grace, human_duration, is_true, merge_conditions, unready_since,
+    ConditionDraft, ReadyState, condition_since, end_of_grace, human_duration, is_true, merge_conditions, unready_since,
 };
 use crate::cron::{self, CronSchedule, CronScheduleError, upcoming};
 use crate::event::EventDraft;
@@ -138,8 +138,9 @@ pub fn decide_schedule(observed: &ObservedSchedule<'_>, now: Timestamp) -> Sched
 pub fn show_leaderless(schedule: &EtcdBackupSchedule, words: &str, now: Timestamp) -> EtcdBackupScheduleStatus {
     use ConditionType::{Ready, Reconciling, Stalled};
     let before = schedule.status.clone().unwrap_or_default();
-    let kept = before.conditions.iter().filter_map(Shown::of_condition);
-    let mut shown: Vec<Shown> = kept.filter(|shown| ![Ready, Reconciling, Stalled].contains(&shown.type_)).collect();
+    let kept = before.conditions.iter().filter_map(ConditionDraft::of_condition);
+    let mut shown: Vec<ConditionDraft> =
+        kept.filter(|shown| ![Ready, Reconciling, Stalled].contains(&shown.type_)).collect();
     let words = format!("no operator can lead, so no backup is made: {words}");
     shown.extend(ReadyState::troubled(Reason::WriteRefused, words).shown());
     let generation = schedule.metadata.generation.unwrap_or(0);
@@ -219,20 +220,20 @@ fn tell_refusal(before: &EtcdBackupScheduleStatus, refusal: Option<&CronSchedule
     words.map(|words| EventDraft::new(EventReason::InvalidSchedule, words)).into_iter().collect()
 }
 
-fn last_backup_succeeded(history: &ScheduleHistory) -> Shown {
+fn last_backup_succeeded(history: &ScheduleHistory) -> ConditionDraft {
     let type_ = ConditionType::LastBackupSucceeded;
     match &history.finished {
-        None => Shown::new(type_, ConditionStatus::Unknown, Reason::Pending, "no run has finished yet"),
+        None => ConditionDraft::new(type_, ConditionStatus::Unknown, Reason::Pending, "no run has finished yet"),
         Some(run) => match &run.failure {
-            None => Shown::new(type_, true, Reason::Succeeded, format!("{} succeeded", run.name)),
-            Some((reason, message)) => Shown::new(type_, false, *reason, format!("{}: {message}", run.name)),
+            None => ConditionDraft::new(type_, true, Reason::Succeeded, format!("{} succeeded", run.name)),
+            Some((reason, message)) => ConditionDraft::new(type_, false, *reason, format!("{}: {message}", run.name)),
         },
     }
 }
 
 /// Whether the last success is young enough, and when that ends.
 struct ObjectiveStatus {
-    shown: Shown,
+    shown: ConditionDraft,
     ends: Option<Timestamp>,
 }
 
@@ -251,15 +252,18 @@ impl ObjectiveStatus {
         let limit = human_duration(objective);
         let shown = match (success, now <= ends) {
             (Some(_), true) => {
-                Shown::new(type_, true, Reason::Succeeded, format!("the last success is younger than {limit}"))
+                ConditionDraft::new(type_, true, Reason::Succeeded, format!("the last success is younger than {limit}"))
             }
-            (None, true) => Shown::new(type_, ConditionStatus::Unknown, Reason::Pending, "no success yet"),
-            (Some(_), false) => {
-                Shown::new(type_, false, Reason::DeadlineExceeded, format!("the last success is older than {limit}"))
-            }
+            (None, true) => ConditionDraft::new(type_, ConditionStatus::Unknown, Reason::Pending, "no success yet"),
+            (Some(_), false) => ConditionDraft::new(
+                type_,
+                false,
+                Reason::DeadlineExceeded,
+                format!("the last success is older than {limit}"),
+            ),
             (None, false) => {
                 let words = format!("no success since the schedule was created, which is longer ago than {limit}");
-                Shown::new(type_, false, Reason::DeadlineExceeded, words)
+                ConditionDraft::new(type_, false, Reason::DeadlineExceeded, words)
             }
         };
         // One second later it no longer holds.
@@ -268,11 +272,11 @@ impl ObjectiveStatus {
     }
 }
 
-fn suspended(is_suspended: bool) -> Shown {
+fn suspended(is_suspended: bool) -> ConditionDraft {
     // Whether runs are started is for Ready to say.
     let words =
         if is_suspended { "no runs are started; the annotation run-now still starts one" } else { "not suspended" };
-    Shown::new(ConditionType::Suspended, is_suspended, Reason::Accepted, words)
+    ConditionDraft::new(ConditionType::Suspended, is_suspended, Reason::Accepted, words)
 }
 
 /// How the newest run that is over ended.

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use lifeboat_crds::{EtcdBackup, EtcdBackupLocation, EtcdBackupSchedule, EtcdMember, EtcdRestore, label};
 use serde_json::{Value, json};
 
-use crate::TrackedMember;
+use crate::TrackedAgent;
 
 /// What Flux, Helm and `kubectl wait` make of an object (sigs.k8s.io/cli-utils, kstatus).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -128,16 +128,16 @@ pub fn merge(target: &mut Value, more: Value) {
 }
 
 /// A member with these facts, heard of just now.
-pub fn member(node: &str, facts: Value) -> TrackedMember {
+pub fn member(node: &str, facts: Value) -> TrackedAgent {
     let mut member: EtcdMember = object("EtcdMember", node, json!({}));
     let mut status = json!({"observedGeneration": 1});
     merge(&mut status, facts);
     member.status = Some(serde_json::from_value(status).unwrap());
-    TrackedMember { member, unchanged_for: Duration::ZERO }
+    TrackedAgent { member, unchanged_for: Duration::ZERO }
 }
 
 /// A healthy follower, or as these facts say otherwise.
-pub fn healthy(node: &str, more: Value) -> TrackedMember {
+pub fn healthy(node: &str, more: Value) -> TrackedAgent {
     let mut facts = json!({"heartbeatTime": START, "hasLeader": true, "isLeader": false, "isLearner": false});
     merge(&mut facts, more);
     member(node, facts)

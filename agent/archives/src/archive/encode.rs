@@ -144,8 +144,8 @@ mod tests {
     use lifeboat_crds::location::Encryption;
 
     use super::super::encryption::parse_recipients;
-    use super::super::room::SpoolLimits;
     use super::super::spool::open_spool;
+    use super::super::spool_space::SpoolLimits;
     use super::*;
 
     async fn encoded(

@@ -12,7 +12,7 @@ use lifeboat_master::host::crashsafe;
 use lifeboat_snapshot::Scratch;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::room::{SpoolDirectory, SpoolLimits, has_room};
+use super::spool_space::{SpoolDirectory, SpoolLimits, has_room};
 
 /// Bytes in memory before a file is made: 170,000 entries.
 const MEMORY: usize = 4 << 20;

@@ -17,8 +17,8 @@ use lifeboat_master::host::crashsafe;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
 
-use super::room::{SpoolDirectory, SpoolLimits, has_room};
 use super::scratch::SpoolScratch;
+use super::spool_space::{SpoolDirectory, SpoolLimits, has_room};
 
 /// Parts in memory, those on their way to the store included.
 pub const MEMORY_PARTS: usize = 3;

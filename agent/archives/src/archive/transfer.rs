@@ -25,8 +25,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::encode::{EncodeError, EncodedArchive, PackingOptions, encode};
 use super::progress::{TaskProgress, TaskStage};
-use super::room::SpoolLimits;
 use super::spool::{Spool, SpoolError, SpoolReader, open_spool};
+use super::spool_space::SpoolLimits;
 
 /// Parts that go up at once.
 const UPLOADS: usize = 2;
@@ -153,7 +153,7 @@ pub async fn begin_upload(
 
 impl StartedUpload {
     /// What comes of `work`. On an error nothing stays in the store, as far as the store can be reached.
-    pub async fn or_nothing<T, E>(&self, work: impl Future<Output = Result<T, E>>) -> Result<T, E> {
+    pub async fn abort_on_error<T, E>(&self, work: impl Future<Output = Result<T, E>>) -> Result<T, E> {
         let outcome = work.await;
         if outcome.is_err() {
             self.throw_away().await;
@@ -178,7 +178,7 @@ impl StartedUpload {
 /// Carries a transfer out.
 ///
 /// # Errors
-/// The first cause. What was sent by then is still with the store: [`StartedUpload::or_nothing`].
+/// The first cause. What was sent by then is still with the store: [`StartedUpload::abort_on_error`].
 pub async fn run_transfer(
     transfer: SnapshotTransfer,
     StartedUpload { upload, .. }: &StartedUpload,
@@ -427,7 +427,7 @@ async fn read_all(
         size += chunk.len();
         batch.push(chunk);
         if size >= BATCH {
-            let let_go = stream.let_go();
+            let let_go = stream.file_released();
             tokio::select! {
                 biased;
                 passed = pass_on(std::mem::take(&mut batch)) => passed?,

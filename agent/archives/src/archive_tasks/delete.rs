@@ -158,7 +158,7 @@ pub async fn finish_deletion(
 }
 
 /// Takes the word back that an archive was given up, which is there and is kept; whether it is.
-pub async fn take_back(place: &ArchiveHandle) -> Result<bool, ArchiveTaskError> {
+pub async fn undo_expiry(place: &ArchiveHandle) -> Result<bool, ArchiveTaskError> {
     let is_there = place.has_manifest().await?;
     if is_there {
         place.remove(&place.expired_key()?).await?;

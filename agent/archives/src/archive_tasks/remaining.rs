@@ -12,7 +12,7 @@ use super::{ArchiveHandle, ArchiveTaskError};
 ///
 /// # Errors
 /// [`ArchiveTaskError::Alone`] where it does not; or the store fails.
-pub async fn see_remaining(name: &str, place: &ArchiveHandle) -> Result<(), ArchiveTaskError> {
+pub async fn check_remaining_archive(name: &str, place: &ArchiveHandle) -> Result<(), ArchiveTaskError> {
     see(place).await.map_err(|error| match error.reason() {
         Reason::ArchiveMissing | Reason::ArchiveCorrupt => {
             ArchiveTaskError::Alone { name: name.to_owned(), why: error.to_string() }
@@ -61,7 +61,7 @@ mod tests {
         let put = async |name: &str, text: String| {
             store.put(&key(name), Bytes::from(text), PutMode::Overwrite).await.unwrap();
         };
-        let refused = async || match see_remaining("b1", &place).await {
+        let refused = async || match check_remaining_archive("b1", &place).await {
             Err(error @ ArchiveTaskError::Alone { .. }) => {
                 assert_eq!(error.reason(), Reason::ArchiveMissing);
                 error.to_string()
@@ -81,11 +81,11 @@ mod tests {
         put("snapshot-1-aa.db.zst", "dat".into()).await;
         assert!(refused().await.contains("has 3 bytes"), "cut short");
         put("snapshot-1-aa.db.zst", "data".into()).await;
-        see_remaining("b1", &place).await.unwrap();
+        check_remaining_archive("b1", &place).await.unwrap();
         // A store that says no says nothing of the archive.
         let denied = StoreError::AccessDenied { store: "s3://b".into(), words: "no".into(), check: "keys" };
         store.plan_next(Operation::Head, Fault::Fail(denied));
-        assert_eq!(see_remaining("b1", &place).await.unwrap_err().reason(), Reason::AccessDenied);
+        assert_eq!(check_remaining_archive("b1", &place).await.unwrap_err().reason(), Reason::AccessDenied);
         put("manifest.json", "{}".into()).await;
         refused().await;
     }

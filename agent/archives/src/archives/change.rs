@@ -60,7 +60,7 @@ pub async fn run_delete(
     let DeleteArguments { which, right, yes } = arguments;
     let (shelf, found) = ClusterArchives::open_one(&which, cancel).await?;
     let manifest = &found.manifest;
-    let place = shelf.place_of(&manifest.backup_id);
+    let place = shelf.archive_handle(&manifest.backup_id);
     if let Some(pin) = place.pin().await? {
         return Err(crate::archive_tasks::ArchiveTaskError::Pinned(pin.reason).into());
     }
@@ -83,7 +83,7 @@ pub async fn run_pin(
     let PinArguments { which, reason, right } = arguments;
     let (shelf, FoundManifest { manifest, signature: _ }) = ClusterArchives::open_one(&which, cancel).await?;
     right.check(&shelf).await?;
-    let pin = write_pin(&shelf.place_of(&manifest.backup_id), &reason, Timestamp::now()).await?;
+    let pin = write_pin(&shelf.archive_handle(&manifest.backup_id), &reason, Timestamp::now()).await?;
     Ok(writeln!(out, "{} is kept until it is unpinned: {}", manifest.backup_id, pin.reason)?)
 }
 
@@ -96,6 +96,6 @@ pub async fn run_unpin(
     let UnpinArguments { which, right } = arguments;
     let (shelf, FoundManifest { manifest, signature: _ }) = ClusterArchives::open_one(&which, cancel).await?;
     right.check(&shelf).await?;
-    remove_pin(&shelf.place_of(&manifest.backup_id)).await?;
+    remove_pin(&shelf.archive_handle(&manifest.backup_id)).await?;
     Ok(writeln!(out, "{} is no longer pinned", manifest.backup_id)?)
 }

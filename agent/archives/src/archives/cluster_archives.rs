@@ -21,7 +21,7 @@ use super::trust::TrustedKeys;
 use super::{ArchiveError, ArchiveLocationArguments, ArchiveSelector};
 use crate::archive_tasks;
 use crate::catalog::listing::{CatalogListing, ListedBackup};
-use crate::manifest::alarms::{alarm_words, holds_no_alarm};
+use crate::manifest::alarms::{alarm_warning, holds_no_alarm};
 use crate::manifest::{ClusterManifests, FoundManifest, ManifestError};
 
 /// Manifests read at once.
@@ -125,7 +125,7 @@ impl ClusterArchives {
     /// What is to be known of the alarms in a backup before it is restored, and which newest one holds none; nothing
     /// where it is not known to hold any.
     pub async fn alarms_in(&self, manifest: &Manifest) -> Result<Option<String>, ArchiveError> {
-        let Some(words) = alarm_words(manifest) else { return Ok(None) };
+        let Some(words) = alarm_warning(manifest) else { return Ok(None) };
         let other = self.newest(|found| !found.manifest.is_safety() && holds_no_alarm(&found.manifest)).await?;
         let other = other.map_or_else(
             || "none in this location is known to hold no alarm".to_owned(),
@@ -230,7 +230,7 @@ impl ClusterArchives {
         ClusterManifests { store: store.as_ref(), cluster, known: &trusted.known, patience: PATIENCE, cancel }
     }
 
-    pub fn place_of(&self, backup: &BackupId) -> archive_tasks::ArchiveHandle {
+    pub fn archive_handle(&self, backup: &BackupId) -> archive_tasks::ArchiveHandle {
         archive_tasks::ArchiveHandle {
             store: Arc::clone(&self.store),
             cluster: self.cluster.clone(),
@@ -245,7 +245,7 @@ impl ClusterArchives {
     }
 
     /// Keys of this host that could not be read matter only where a signature could not be judged.
-    pub fn remark_keys(&self, found: &FoundManifest) {
+    pub fn warn_of_unread_keys(&self, found: &FoundManifest) {
         if matches!(found.signature, SignatureState::Unknown(_)) {
             for words in &self.trusted.remarks {
                 print_remark(words);

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lifeboat_crds::manifest::Manifest;
-use lifeboat_master::host::dated_name::put_time;
+use lifeboat_master::host::dated_name::insert_time;
 use lifeboat_snapshot::Facts;
 use lifeboat_storage::{ObjectKey, ObjectStore, StoreError};
 use tokio_util::sync::CancellationToken;
 
-use super::manifest_file::leave_manifest;
+use super::manifest_file::write_manifest_beside;
 use crate::archive::encryption::{AgeIdentities, AgeIdentityError, parse_identity_file};
 use crate::archive::progress::TaskProgress;
 use crate::archive::read::{ArchiveReadError, ArchiveReadOptions, read_archive};
@@ -66,7 +66,7 @@ impl FetchTarget {
     /// A file that does not exist yet; `{time}` in its name becomes the backup's time, `20261124-020304`.
     pub fn new(file: &Path, manifest: &Manifest) -> Result<Self, FetchError> {
         let time: String = manifest.backup_id.as_str().chars().take(15).collect();
-        let path = PathBuf::from(put_time(file.as_os_str(), &time));
+        let path = PathBuf::from(insert_time(file.as_os_str(), &time));
         if path.symlink_metadata().is_ok() {
             return Err(PartialFileError::Exists(path).into());
         }
@@ -74,7 +74,7 @@ impl FetchTarget {
     }
 
     /// The same for a file that is read in a moment and removed.
-    pub const fn for_now(mut self) -> Self {
+    pub const fn temporary(mut self) -> Self {
         self.is_lasting = false;
         self
     }
@@ -121,10 +121,10 @@ pub async fn prove_archive(
             }
             written = partial.begin()?.finish() => written?,
         }
-        leave_manifest(&target.path, manifest).map_err(PartialFileError::from)?;
+        write_manifest_beside(&target.path, manifest).map_err(PartialFileError::from)?;
         partial.place_or_keep()?;
     } else {
-        partial.place_for_now()?;
+        partial.place_unsynced()?;
     }
     Ok(facts)
 }

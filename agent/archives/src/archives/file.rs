@@ -17,7 +17,7 @@ use zeroize::Zeroizing;
 
 use super::documents::{decode_text, kind_of, name_of, namespace_of, parse_objects};
 use crate::location::bucket::{BucketKeys, LocationBucket};
-use crate::location::{LocationError, StoreReach, certificates_of, parse_keys};
+use crate::location::{LocationError, StoreAccess, certificates_of, parse_keys};
 
 /// Keys of the store from the environment.
 #[derive(clap::Args)]
@@ -324,12 +324,12 @@ impl LocationFile {
             Some(root) if !root.is_dir() => {
                 Err(LocationFileError::NoDirectory { path: self.path.clone(), root: root.clone() }.into())
             }
-            Some(_) | None => self.open_unseen(keys).await,
+            Some(_) | None => self.open_unchecked(keys).await,
         }
     }
 
     /// The same, also where a directory is not there at present: then each use fails until it is.
-    pub async fn open_unseen(&self, keys: &StoreKeyArguments) -> Result<Arc<dyn ObjectStore>, super::ArchiveError> {
+    pub async fn open_unchecked(&self, keys: &StoreKeyArguments) -> Result<Arc<dyn ObjectStore>, super::ArchiveError> {
         let Self { spec, directory, .. } = self;
         match (LocationBucket::of(spec), &spec.directory, directory) {
             (Some(bucket), _, _) => {
@@ -374,7 +374,7 @@ impl LocationFile {
             std::path::absolute(root).map_err(|source| LocationFileError::Unreadable { path: root.clone(), source })
         };
         let directory = directory.as_ref().map(absolute).transpose()?;
-        let reach = StoreReach { keys, ca, directory };
+        let reach = StoreAccess { keys, ca, directory };
         portable_files(&self.location(), &reach)
             .map_err(|error| LocationFileError::NotALocation { path: path.clone(), words: error.to_string() })
     }
@@ -424,9 +424,9 @@ pub type PortableFile = (&'static str, Zeroizing<String>);
 /// A location in files that [`LocationFile::read`] needs nothing else beside. The first is the location's own.
 pub fn portable_files(
     location: &EtcdBackupLocation,
-    reach: &StoreReach,
+    reach: &StoreAccess,
 ) -> Result<Vec<PortableFile>, serde_norway::Error> {
-    let StoreReach { keys, ca, directory } = reach;
+    let StoreAccess { keys, ca, directory } = reach;
     let kind = LocationBucket::of(&location.spec).map_or("directory", |bucket| bucket.field());
     let mut bare =
         EtcdBackupLocation::new(location.metadata.name.as_deref().unwrap_or_default(), location.spec.clone());

@@ -19,7 +19,7 @@ fn path_of(file: &Path) -> PathBuf {
 }
 
 /// Leaves the manifest beside a file; one that is there is of a file that is no more.
-pub fn leave_manifest(file: &Path, manifest: &Manifest) -> Result<(), FileWriteError> {
+pub fn write_manifest_beside(file: &Path, manifest: &Manifest) -> Result<(), FileWriteError> {
     let path = path_of(file);
     let unwritten = |error| FileWriteError { step: "written", path: path.clone(), source: io::Error::other(error) };
     replace_file(&path, &SealedManifest::unsigned(manifest.clone()).to_bytes().map_err(unwritten)?, MODE)
@@ -52,7 +52,7 @@ mod tests {
         assert_eq!(read_manifest_beside(&file, &[7; 32]), Ok(None));
         let mut manifest = super::super::fetch::fetched_manifest();
         (manifest.snapshot.sha256, manifest.snapshot.size_bytes) = (hex::encode([7; 32]), 9);
-        leave_manifest(&file, &manifest).unwrap();
+        write_manifest_beside(&file, &manifest).unwrap();
         assert_eq!(read_manifest_beside(&file, &[7; 32]), Ok(Some(manifest)));
         assert!(read_manifest_beside(&file, &[8; 32]).unwrap_err().contains("of another file"));
         std::fs::write(path_of(&file), "{}").unwrap();

@@ -12,7 +12,7 @@ use lifeboat_snapshot::{Content, Facts};
 use serde::Serialize;
 
 use super::cluster_archives::FoundArchive;
-use super::trust::{signature_word, signature_words};
+use super::trust::{describe_signature, signature_label};
 use crate::manifest::FoundManifest;
 
 /// Form of the output.
@@ -142,7 +142,7 @@ fn row(FoundManifest { manifest, signature }: &FoundManifest) -> [String; 10] {
         human(snapshot.size_bytes),
         human(archive.size_bytes),
         verification.level.as_str().to_owned(),
-        signature_word(signature).to_owned(),
+        signature_label(signature).to_owned(),
     ]
 }
 
@@ -174,7 +174,7 @@ pub fn write_manifest(
     match format {
         ArchiveOutputFormat::Table => {
             write_table(out, &[COLUMNS.map(str::to_owned), row(found)])?;
-            writeln!(out, "{}", signature_words(&found.signature))
+            writeln!(out, "{}", describe_signature(&found.signature))
         }
         ArchiveOutputFormat::Json | ArchiveOutputFormat::Yaml => write_value(out, format, &ShownArchive::from(found)),
     }
@@ -209,7 +209,7 @@ pub fn write_proof(
             let revision = database.map_or_else(|| "unknown".to_owned(), |database| database.revision.to_string());
             let size = Quantity::human(facts.size);
             writeln!(out, "{} is whole and sound: {size}, revision {revision}", manifest.backup_id)?;
-            writeln!(out, "{}", signature_words(signature))?;
+            writeln!(out, "{}", describe_signature(signature))?;
             if let Some(file) = file {
                 let word = shell_path(file);
                 writeln!(out, "{} is an etcd snapshot; `etcdutl snapshot restore {word} …` reads it", file.display())?;

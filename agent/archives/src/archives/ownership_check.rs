@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::ArchiveError;
 use super::cluster_archives::ClusterArchives;
-use crate::location::ownership::{Ownership, OwnershipError};
+use crate::location::ownership::{OwnershipChecker, OwnershipError};
 
 /// For how long a store that does not say whose the archives are is asked again.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -45,7 +45,7 @@ impl OwnershipArguments {
         let own = read_host_id(state_dir).map_err(|error| ArchiveError::Refused(error.to_string()))?;
         let own =
             own.ok_or_else(|| refused("this host has no id: it is no master with an agent of Lifeboat".to_owned()))?;
-        let ownership = Ownership { store: store.as_ref(), cluster, me: &own, patience: PATIENCE, cancel };
+        let ownership = OwnershipChecker { store: store.as_ref(), cluster, me: &own, patience: PATIENCE, cancel };
         match ownership.check().await {
             Ok(()) => Ok(()),
             Err(OwnershipError::Store(error)) => Err(error.into()),

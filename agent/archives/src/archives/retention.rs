@@ -26,9 +26,9 @@ use super::cluster_archives::{ClusterArchives, FoundArchive, print_remark};
 use super::output::{ArchiveOutputFormat, write_table, write_value};
 use super::ownership_check::{OwnershipArguments, confirm_change};
 use super::{ArchiveError, ArchiveLocationArguments, until_closed};
-use crate::archive_tasks::{ArchiveDeletion, ArchiveTaskError, delete_archive, see_remaining};
+use crate::archive_tasks::{ArchiveDeletion, ArchiveTaskError, check_remaining_archive, delete_archive};
 use crate::catalog::listing::{CatalogListing, ListedBackup};
-use crate::catalog::{Remnant, remnant_of, remove_marks};
+use crate::catalog::{BackupRemnant, remnant_of, remove_marks};
 use crate::manifest::FoundManifest;
 
 /// A policy, and where it is looked at.
@@ -193,7 +193,7 @@ async fn clear_marks(shelf: &ClusterArchives) -> Result<(), StoreError> {
         if page.is_empty() {
             return Ok(());
         }
-        let is_over = |listed: &&ListedBackup| remnant_of(listed, &[], now) == Some(Remnant::Mark);
+        let is_over = |listed: &&ListedBackup| remnant_of(listed, &[], now) == Some(BackupRemnant::Mark);
         let marks = page.iter().filter(is_over).map(|listed| listed.id.clone()).collect();
         remove_marks(store.as_ref(), cluster, marks).await?;
     }
@@ -213,7 +213,7 @@ async fn carry_out(
             break;
         }
         tried += 1;
-        match let_go(shelf, &row).await {
+        match delete_checked(shelf, &row).await {
             Ok(()) if output == ArchiveOutputFormat::Table => writeln!(out, "{} was deleted", row.backup_id)?,
             Ok(()) => {}
             Err(error) => stayed.push(format!("{}: {error}", row.backup_id)),
@@ -223,13 +223,13 @@ async fn carry_out(
 }
 
 /// Deletes an archive once those that remain were seen: since they were listed somebody may have thought for long.
-async fn let_go(shelf: &ClusterArchives, row: &JudgedArchive) -> Result<(), ArchiveTaskError> {
+async fn delete_checked(shelf: &ClusterArchives, row: &JudgedArchive) -> Result<(), ArchiveTaskError> {
     for id in row.remaining.iter() {
-        see_remaining(id.as_str(), &shelf.place_of(id)).await?;
+        check_remaining_archive(id.as_str(), &shelf.archive_handle(id)).await?;
     }
     let by = "lifeboat backup retention".to_owned();
     let deletion = ArchiveDeletion { by, reasons: row.reasons.clone(), now: Timestamp::now() };
-    delete_archive(&shelf.place_of(&row.backup_id), &deletion).await
+    delete_archive(&shelf.archive_handle(&row.backup_id), &deletion).await
 }
 
 /// An archive as it lies there.
@@ -252,7 +252,7 @@ async fn survey(shelf: &ClusterArchives) -> Result<Vec<RetainedArchive>, Archive
     let mut archives = Vec::with_capacity(found.len());
     for found in found {
         let id = &found.listed.id;
-        let pin = if found.listed.is_pinned { shelf.place_of(id).pin().await? } else { None };
+        let pin = if found.listed.is_pinned { shelf.archive_handle(id).pin().await? } else { None };
         archives.push(RetainedArchive {
             pin: pin.map(|pin| pin.reason),
             doubt: doubt_of(&found, &shelf.cluster),

@@ -46,7 +46,7 @@ impl TrustArguments {
 }
 
 /// One word for a column.
-pub const fn signature_word(state: &SignatureState) -> &'static str {
+pub const fn signature_label(state: &SignatureState) -> &'static str {
     match state {
         SignatureState::Valid(_) => "known",
         SignatureState::Unknown(_) => "unknown",
@@ -56,7 +56,7 @@ pub const fn signature_word(state: &SignatureState) -> &'static str {
 }
 
 /// What a signature is worth, in a sentence.
-pub fn signature_words(state: &SignatureState) -> String {
+pub fn describe_signature(state: &SignatureState) -> String {
     match state {
         SignatureState::Valid(key) => format!("signed by {key}, a key known on this host"),
         SignatureState::Unknown(key) => {

@@ -9,11 +9,11 @@ use lifeboat_crds::location::Encryption;
 use lifeboat_crds::manifest::{
     Manifest, ManifestAlarm, ManifestArchive, ManifestCluster, ManifestMember, ManifestSnapshot, ManifestVerification,
 };
-use lifeboat_etcd::status::{ClusterMember, EtcdAlarm, MemberStatus};
+use lifeboat_etcd::status::{EtcdAlarm, Member, MemberStatus};
 use lifeboat_snapshot::{Content, Database, Facts};
 
 use super::proof::BackupProof;
-use super::{BackupAttempt, BackupRunner, SourceMember};
+use super::{BackupAttempt, BackupRunner, BackupSourceConnection};
 use crate::archive::encode::EncodedArchive;
 use crate::archive::encryption::{AgeRecipients, shorten_recipients};
 use crate::manifest::alarms::{alarm_kinds, alarms_in};
@@ -23,7 +23,7 @@ pub struct ManifestInput<'m> {
     /// Who ran it.
     pub runner: &'m BackupRunner,
     pub order: &'m BackupAttempt,
-    pub source: &'m SourceMember,
+    pub source: &'m BackupSourceConnection,
     /// The snapshot.
     pub facts: &'m Facts,
     pub encoded: EncodedArchive,
@@ -115,8 +115,8 @@ pub fn member_name(status: &MemberStatus, discovered: Option<&str>) -> String {
     own.or_else(|| discovered.map(str::to_owned)).unwrap_or_else(|| status.member_id.to_string())
 }
 
-fn manifest_member(member: &ClusterMember) -> ManifestMember {
-    let ClusterMember { id, name, peer_urls, client_urls: _, is_learner } = member;
+fn manifest_member(member: &Member) -> ManifestMember {
+    let Member { id, name, peer_urls, client_urls: _, is_learner } = member;
     ManifestMember { id: id.to_string(), name: name.clone(), peer_urls: peer_urls.clone(), is_learner: *is_learner }
 }
 

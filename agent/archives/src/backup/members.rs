@@ -7,7 +7,7 @@ use std::time::Duration;
 use lifeboat_crds::{Reason, TaskError};
 use lifeboat_etcd::client::{EtcdEndpoint, MemberClient};
 use lifeboat_etcd::hash_kv::{HashedRevisions, MemberHash, MemberHashError, fetch_hash, time_to_hash};
-use lifeboat_etcd::status::{ClusterMember, EtcdMemberId, MemberStatus};
+use lifeboat_etcd::status::{EtcdMemberId, Member, MemberStatus};
 use lifeboat_snapshot::{HashKv, HashKvError};
 
 use super::bounds::BackupBounds;
@@ -32,7 +32,7 @@ pub struct ComparisonRequest<'q> {
 
 /// A member to ask.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct ComparedMember {
+struct HashRequestTarget {
     id: EtcdMemberId,
     name: String,
     url: String,
@@ -62,27 +62,28 @@ pub async fn compare_members(question: &ComparisonRequest<'_>, hash_kv: HashKv) 
 /// A member that hashes holds its backend's read lock from the first key to the last and applies nothing meanwhile
 /// (mvcc/kvstore.go, hashByRev). Asked all at once, a quorum would stand still for seconds; the leader may not have to
 /// be asked at all.
-fn plan_asking(status: &MemberStatus, endpoint: &EtcdEndpoint) -> Vec<ComparedMember> {
-    let own = ComparedMember { id: status.member_id, name: own_name(status), url: endpoint.url.clone(), is_read: true };
+fn plan_asking(status: &MemberStatus, endpoint: &EtcdEndpoint) -> Vec<HashRequestTarget> {
+    let own =
+        HashRequestTarget { id: status.member_id, name: own_name(status), url: endpoint.url.clone(), is_read: true };
     let others = status
         .members
         .iter()
         .filter(|member| member.id != status.member_id && !member.is_learner && !member.client_urls.is_empty())
-        .map(|member| ComparedMember {
+        .map(|member| HashRequestTarget {
             id: member.id,
             name: name(member),
             url: url_of(member, endpoint),
             is_read: false,
         });
-    let mut whom: Vec<ComparedMember> = std::iter::once(own).chain(others).collect();
+    let mut whom: Vec<HashRequestTarget> = std::iter::once(own).chain(others).collect();
     whom.sort_by_key(|whom| Some(whom.id) == status.leader_id);
     whom
 }
 
 /// Asks in turn until enough agree, as often as the comparison wants.
-async fn compare<F, Answer>(whom: &[ComparedMember], is_thorough: bool, hash_kv: HashKv, ask: F) -> ComparisonVerdict
+async fn compare<F, Answer>(whom: &[HashRequestTarget], is_thorough: bool, hash_kv: HashKv, ask: F) -> ComparisonVerdict
 where
-    F: Fn(ComparedMember) -> Answer,
+    F: Fn(HashRequestTarget) -> Answer,
     Answer: Future<Output = MemberHashReply>,
 {
     let others = whom.iter().filter(|whom| !whom.is_read).count();
@@ -122,7 +123,7 @@ async fn ask(
     endpoint: &EtcdEndpoint,
     revision: i64,
     within: Duration,
-    ComparedMember { id, name, url, is_read: _ }: ComparedMember,
+    HashRequestTarget { id, name, url, is_read: _ }: HashRequestTarget,
 ) -> MemberHashReply {
     let answer = async {
         let endpoint = EtcdEndpoint { url, tls: endpoint.tls.clone() };
@@ -154,14 +155,14 @@ async fn compute(
 }
 
 /// The client URL to ask at: of the scheme that this node's own member has, where there is one.
-fn url_of(member: &ClusterMember, endpoint: &EtcdEndpoint) -> String {
+fn url_of(member: &Member, endpoint: &EtcdEndpoint) -> String {
     let scheme = endpoint.url.split("://").next().unwrap_or_default();
     let suits = |url: &&String| url.split("://").next() == Some(scheme);
     let urls = &member.client_urls;
     urls.iter().find(suits).or_else(|| urls.first()).cloned().unwrap_or_default()
 }
 
-fn name(member: &ClusterMember) -> String {
+fn name(member: &Member) -> String {
     if member.name.is_empty() { member.id.to_string() } else { member.name.clone() }
 }
 

@@ -219,7 +219,7 @@ impl<'s> BackupPublisher<'s> {
         let Self { store, is_conditional: _, cluster, backup, keys, cancel } = self;
         let (store, known) = (store.as_ref(), &keys.known);
         let manifests = ClusterManifests { store, cluster, known, patience: SMALL_PATIENCE, cancel };
-        let FoundManifest { manifest, signature } = match manifests.fetch_believed(backup).await {
+        let FoundManifest { manifest, signature } = match manifests.fetch_unaltered(backup).await {
             Ok(found) => found,
             Err(ManifestError::Store(StoreError::NotFound { .. })) => return Ok(None),
             Err(error) => return Err(error.into()),

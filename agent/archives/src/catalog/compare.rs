@@ -34,7 +34,7 @@ pub enum ArchiveCheck {
 }
 
 /// What an archive asks for. `asked` is when the listing was asked for.
-pub fn look_at(listed: &ListedBackup, records: &[BackupRecord], asked: Timestamp) -> ArchiveCheck {
+pub fn decide_archive_check(listed: &ListedBackup, records: &[BackupRecord], asked: Timestamp) -> ArchiveCheck {
     let good = records.iter().find_map(|record| match record.state {
         RecordState::Complete(archive) => Some((record, archive)),
         RecordState::Running | RecordState::Importing | RecordState::Failed | RecordState::Leaving => None,
@@ -53,7 +53,7 @@ pub fn look_at(listed: &ListedBackup, records: &[BackupRecord], asked: Timestamp
         (Some(_), None) => match (waiting, records.iter().any(|record| is_busy(&record))) {
             (Some(record), _) => ArchiveCheck::FillIn(record.clone()),
             (None, true) => ArchiveCheck::None,
-            (None, false) if is_going(listed, asked) => ArchiveCheck::None,
+            (None, false) if is_being_deleted(listed, asked) => ArchiveCheck::None,
             // No record, or only of a run that failed while its archive came about all the same.
             (None, false) => ArchiveCheck::Import,
         },
@@ -62,7 +62,7 @@ pub fn look_at(listed: &ListedBackup, records: &[BackupRecord], asked: Timestamp
 
 /// Whether an archive is being deleted in this moment, as far as the bucket shows. One that was given up and is still
 /// there later is an archive as any other: a deletion that failed is no deletion.
-pub fn is_going(listed: &ListedBackup, asked: Timestamp) -> bool {
+pub fn is_being_deleted(listed: &ListedBackup, asked: Timestamp) -> bool {
     listed.is_expired && listed.expired.is_none_or(|expired| asked.duration_since(expired) < GOING)
 }
 
@@ -160,14 +160,15 @@ mod tests {
         let good =
             |told| record(RecordState::Complete(RecordedArchive { stored: 9, sha256: 1, completion: at(1_000) }), told);
         let old = record(RecordState::Complete(RecordedArchive { stored: 9, sha256: 1, completion: at(600) }), None);
-        let kind = |listed: &ListedBackup, records: &[BackupRecord]| match look_at(listed, records, quiet()) {
-            ArchiveCheck::None => "none",
-            ArchiveCheck::Check(..) => "check",
-            ArchiveCheck::Import => "import",
-            ArchiveCheck::Find => "find",
-            ArchiveCheck::FillIn(_) => "fill in",
-            ArchiveCheck::Gone(_) => "gone",
-        };
+        let kind =
+            |listed: &ListedBackup, records: &[BackupRecord]| match decide_archive_check(listed, records, quiet()) {
+                ArchiveCheck::None => "none",
+                ArchiveCheck::Check(..) => "check",
+                ArchiveCheck::Import => "import",
+                ArchiveCheck::Find => "find",
+                ArchiveCheck::FillIn(_) => "fill in",
+                ArchiveCheck::Gone(_) => "gone",
+            };
         let hour = SignedDuration::from_hours(1);
         let given_up = |age| ListedBackup { is_expired: true, expired: Some(quiet() - age), ..listed(true, &[9]) };
         let short = ListedBackup { data: listed(true, &[8]).data, ..given_up(hour) };

@@ -12,10 +12,10 @@ use lifeboat_crds::manifest::Manifest;
 use lifeboat_crds::marker::PinDocument;
 use lifeboat_crds::{BackupId, EtcdBackup, Execution, NodeName, ObjectName, Task, Time, label};
 use lifeboat_decisions::retention::{ScheduledRun, scheduled_run};
-use lifeboat_process::api_error::api_words;
+use lifeboat_process::api_error::describe_api_error;
 
 use super::CatalogError;
-use super::records::{API_DEADLINE, BackupRecord, RecordState, ask_api};
+use super::records::{API_DEADLINE, BackupRecord, RecordState, call_api};
 use crate::report::{ReportOutcome, StatusReporter};
 
 /// What became of an archive without a record.
@@ -108,7 +108,9 @@ impl RecordImporter {
             Ok(Err(kube::Error::Api(status))) if matches!(status.code, 400 | 403 | 422) => {
                 Ok(RecordCreation::Refused(status.message.clone()))
             }
-            Ok(Err(error)) => Err(CatalogError::Api { doing: "creating an EtcdBackup", words: api_words(&error) }),
+            Ok(Err(error)) => {
+                Err(CatalogError::Api { doing: "creating an EtcdBackup", words: describe_api_error(&error) })
+            }
             Err(_elapsed) => {
                 Err(CatalogError::Api { doing: "creating an EtcdBackup", words: "no answer in time".to_owned() })
             }
@@ -117,7 +119,7 @@ impl RecordImporter {
 
     /// Whose record has the name that an archive should have.
     async fn holder(&self, name: &str, id: &BackupId, archive: &str) -> Result<NameHolder, CatalogError> {
-        let found = ask_api("reading an EtcdBackup", self.api.get_opt(name)).await?;
+        let found = call_api("reading an EtcdBackup", self.api.get_opt(name)).await?;
         // It went meanwhile: the next pass makes the record.
         let Some(found) = found else { return Ok(NameHolder::SameArchive) };
         let Ok(backup) = &found.0 else { return Ok(NameHolder::Other) };

@@ -19,13 +19,15 @@ use lifeboat_crds::{BackupId, EtcdBackup, EtcdBackupLocation, Time, layout};
 use lifeboat_storage::{ErrorClass, ListRequest, ObjectKey, ObjectStore, RetryPolicy, StoreError, retry as ask_store};
 use tokio_util::sync::CancellationToken;
 
-use super::compare::{ArchiveCheck, ArchiveCondition, check_unlisted, is_going, judge_archive, look_at};
+use super::compare::{
+    ArchiveCheck, ArchiveCondition, check_unlisted, decide_archive_check, is_being_deleted, judge_archive,
+};
 use super::import::{ImportOutcome, RecordImporter, pin_facts};
 use super::listing::{ArchiveTally, CatalogListing, ListedBackup, OrphanedObjects};
 use super::plan::{ListingScope, plan_pass};
-use super::records::{BackupRecord, RecordState, RecordedDefect, ask_api, fetch_records};
+use super::records::{BackupRecord, RecordState, RecordedDefect, call_api, fetch_records};
 use super::report::{CatalogReportBuilder, MOST_NAMED};
-use super::sweep::{Remnant, remnant_of};
+use super::sweep::{BackupRemnant, remnant_of};
 use super::{CatalogError, Cataloger};
 use crate::backup::archive_facts;
 use crate::manifest::{ClusterManifests, ManifestError};
@@ -56,7 +58,7 @@ pub enum FoundRemnants {
     /// What a listing of everything found.
     OfEverything {
         /// Within bounds.
-        remnants: Vec<(ListedBackup, Remnant)>,
+        remnants: Vec<(ListedBackup, BackupRemnant)>,
         /// Backups of which a run goes on.
         running: BTreeSet<BackupId>,
     },
@@ -143,7 +145,8 @@ impl<'p> CatalogRun<'p> {
                         break;
                     }
                     page.iter().for_each(|listed| tally.see(listed));
-                    let is_due = |listed: &ListedBackup| listed.manifest.is_some() && !is_going(listed, self.asked);
+                    let is_due =
+                        |listed: &ListedBackup| listed.manifest.is_some() && !is_being_deleted(listed, self.asked);
                     let due = page.into_iter().filter(is_due);
                     self.look(due.map(|listed| (listed, ArchiveCheck::Find)).collect(), &mut findings).await?;
                 }
@@ -161,7 +164,7 @@ impl<'p> CatalogRun<'p> {
         let mut rest = records.as_slice();
         let mut findings = CatalogReportBuilder::new(pass_id, true);
         let root = ObjectKey::parse(layout::backups_prefix(self.cluster).trim_end_matches('/'));
-        findings.lies_in(self.store.uri(&root.map_err(StoreError::from)?));
+        findings.set_root(self.store.uri(&root.map_err(StoreError::from)?));
         let mut tally = ArchiveTally::default();
         let mut orphans = OrphanedObjects::default();
         let mut remnants = Vec::new();
@@ -179,7 +182,7 @@ impl<'p> CatalogRun<'p> {
                 let own = pass_by(&mut rest, &listed.id, &mut gone);
                 let remnant = remnant_of(&listed, own, self.asked).filter(|_| remnants.len() < MOST_REMNANTS);
                 remnants.extend(remnant.map(|remnant| (listed.clone(), remnant)));
-                let look = look_at(&listed, own, self.asked);
+                let look = decide_archive_check(&listed, own, self.asked);
                 match look {
                     ArchiveCheck::None => {}
                     ArchiveCheck::Gone(record) => note_gone(&mut gone, record),
@@ -385,7 +388,7 @@ impl<'p> CatalogRun<'p> {
     async fn read(&self, id: &BackupId) -> Result<ManifestLookup, CatalogError> {
         let (store, cluster, known) = (self.store.as_ref(), self.cluster, &self.known);
         let manifests = ClusterManifests { store, cluster, known, patience: STORE_PATIENCE, cancel: self.cancel };
-        match manifests.fetch_believed(id).await {
+        match manifests.fetch_unaltered(id).await {
             Ok(found) => Ok(ManifestLookup::Manifest(Box::new(found.manifest))),
             Err(ManifestError::Store(StoreError::NotFound { .. })) => Ok(ManifestLookup::Gone),
             Err(ManifestError::Store(error)) if matches!(error.class(), ErrorClass::TooLarge | ErrorClass::Corrupt) => {
@@ -415,7 +418,7 @@ impl<'p> CatalogRun<'p> {
     }
 
     async fn fetch_record(&self, name: &str, id: &BackupId) -> Result<Option<BackupRecord>, CatalogError> {
-        let found = ask_api("reading an EtcdBackup", self.api.get_opt(name)).await?;
+        let found = call_api("reading an EtcdBackup", self.api.get_opt(name)).await?;
         let backup = found.and_then(|guarded| guarded.0.ok());
         Ok(backup.as_ref().and_then(BackupRecord::of).filter(|record| record.id == *id))
     }

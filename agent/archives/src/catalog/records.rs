@@ -10,8 +10,8 @@ use kube::{Api, ResourceExt};
 use lifeboat_crds::backup::{Expiry, ExpiryDecision};
 use lifeboat_crds::condition::{find, is_true};
 use lifeboat_crds::{BackupId, ConditionType, EtcdBackup, Reason, label};
-use lifeboat_decisions::retention::is_asked_to_go;
-use lifeboat_process::api_error::api_words;
+use lifeboat_decisions::retention::is_deletion_requested;
+use lifeboat_process::api_error::describe_api_error;
 
 use super::CatalogError;
 
@@ -99,7 +99,7 @@ fn state_of(backup: &EtcdBackup) -> RecordState {
     let conditions = status.map_or(&[][..], |status| &status.conditions);
     let expiry = status.and_then(|status| status.expiry.as_ref());
     let expires = expiry.is_some_and(|Expiry { decision, .. }| *decision == ExpiryDecision::Expire);
-    if backup.metadata.deletion_timestamp.is_some() || is_asked_to_go(backup) || expires || is_deleted(backup) {
+    if backup.metadata.deletion_timestamp.is_some() || is_deletion_requested(backup) || expires || is_deleted(backup) {
         return RecordState::Leaving;
     }
     if is_true(conditions, ConditionType::Failed) {
@@ -153,7 +153,7 @@ pub async fn fetch_records(
     let mut params = ListParams::default().fields(&format!("spec.locationRef.name={location}")).limit(PAGE);
     let mut records = Vec::new();
     loop {
-        let page = ask_api("listing the EtcdBackups", api.list(&params)).await?;
+        let page = call_api("listing the EtcdBackups", api.list(&params)).await?;
         let readable = page.items.iter().filter_map(|guarded| guarded.0.as_ref().ok());
         records.extend(readable.filter_map(BackupRecord::of));
         params.continue_token = page.metadata.continue_.filter(|token| !token.is_empty());
@@ -167,13 +167,13 @@ pub async fn fetch_records(
 }
 
 /// One question to the API server, within bounds.
-pub async fn ask_api<T>(
+pub async fn call_api<T>(
     doing: &'static str,
     question: impl Future<Output = kube::Result<T>>,
 ) -> Result<T, CatalogError> {
     match tokio::time::timeout(API_DEADLINE, question).await {
         Ok(Ok(answer)) => Ok(answer),
-        Ok(Err(error)) => Err(CatalogError::Api { doing, words: api_words(&error) }),
+        Ok(Err(error)) => Err(CatalogError::Api { doing, words: describe_api_error(&error) }),
         Err(_elapsed) => {
             Err(CatalogError::Api { doing, words: format!("no answer within {} s", API_DEADLINE.as_secs()) })
         }

@@ -25,7 +25,7 @@ impl CatalogReportBuilder {
     }
 
     /// Where everything that is listed lies.
-    pub fn lies_in(&mut self, root: String) {
+    pub fn set_root(&mut self, root: String) {
         self.report.root = Some(root);
     }
 

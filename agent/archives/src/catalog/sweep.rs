@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::listing::ListedBackup;
 use super::records::{BackupRecord, RecordState};
-use crate::archive_tasks::{ArchiveHandle, ArchiveTaskError, finish_deletion, is_named, remove_data, take_back};
+use crate::archive_tasks::{ArchiveHandle, ArchiveTaskError, finish_deletion, is_named, remove_data, undo_expiry};
 use crate::manifest::{ClusterManifests, ManifestError};
 
 /// Longest for all of it; what is left is found by the next listing.
@@ -37,7 +37,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 
 /// What is left of a backup and may go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Remnant {
+pub enum BackupRemnant {
     /// Data of an archive that was given up a day ago and whose manifest is gone.
     Rest,
     /// Data of attempts whose manifest can never be written: another one's is there.
@@ -50,17 +50,17 @@ pub enum Remnant {
 }
 
 /// What of a backup may go, by what is listed of it and by its records.
-pub fn remnant_of(listed: &ListedBackup, records: &[BackupRecord], asked: Timestamp) -> Option<Remnant> {
+pub fn remnant_of(listed: &ListedBackup, records: &[BackupRecord], asked: Timestamp) -> Option<BackupRemnant> {
     let ListedBackup { id: _, manifest, is_expired, expired, is_pinned, data } = listed;
     let is_older =
         |time: &Option<Timestamp>, age: SignedDuration| time.is_some_and(|time| asked.duration_since(time) >= age);
     match (is_expired, manifest) {
         (true, None) if *is_pinned => None,
-        (true, None) if data.is_empty() => is_older(expired, MARK_KEPT).then_some(Remnant::Mark),
-        (true, None) => is_older(expired, OLD).then_some(Remnant::Rest),
-        (true, Some(_)) => (is_older(expired, OLD) && is_kept(records)).then_some(Remnant::TakenBack),
+        (true, None) if data.is_empty() => is_older(expired, MARK_KEPT).then_some(BackupRemnant::Mark),
+        (true, None) => is_older(expired, OLD).then_some(BackupRemnant::Rest),
+        (true, Some(_)) => (is_older(expired, OLD) && is_kept(records)).then_some(BackupRemnant::TakenBack),
         (false, Some(_)) => {
-            (data.len() > 1 && data.iter().any(|data| is_older(&data.modified, OLD))).then_some(Remnant::Losers)
+            (data.len() > 1 && data.iter().any(|data| is_older(&data.modified, OLD))).then_some(BackupRemnant::Losers)
         }
         // Without a manifest and without that word nobody knows whose it is.
         (false, None) => None,
@@ -110,9 +110,9 @@ pub struct RemnantSweeper<'s> {
 
 impl RemnantSweeper<'_> {
     /// Clears away what is left of these backups, and uploads that are a day old.
-    pub async fn sweep(&self, remnants: &[(ListedBackup, Remnant)]) -> SweepResult {
+    pub async fn sweep(&self, remnants: &[(ListedBackup, BackupRemnant)]) -> SweepResult {
         let mut swept = SweepResult::default();
-        let (marks, rest): (Vec<_>, Vec<_>) = remnants.iter().partition(|(_, remnant)| *remnant == Remnant::Mark);
+        let (marks, rest): (Vec<_>, Vec<_>) = remnants.iter().partition(|(_, remnant)| *remnant == BackupRemnant::Mark);
         let marks = marks.into_iter().map(|(listed, _)| listed.id.clone()).collect();
         match remove_marks(self.store.as_ref(), self.cluster, marks).await {
             Ok(count) => swept.removed += count,
@@ -121,12 +121,12 @@ impl RemnantSweeper<'_> {
         for (listed, remnant) in rest {
             let place = self.place(&listed.id);
             let done = match remnant {
-                Remnant::Rest => finish_deletion(&place, |object| self.is_old(object.last_modified)).await,
-                Remnant::Losers if self.is_conditional => self.remove_losers(&place, listed).await,
-                Remnant::Losers => Ok(0),
+                BackupRemnant::Rest => finish_deletion(&place, |object| self.is_old(object.last_modified)).await,
+                BackupRemnant::Losers if self.is_conditional => self.remove_losers(&place, listed).await,
+                BackupRemnant::Losers => Ok(0),
                 // They went at once.
-                Remnant::Mark => Ok(0),
-                Remnant::TakenBack => take_back(&place).await.map(usize::from),
+                BackupRemnant::Mark => Ok(0),
+                BackupRemnant::TakenBack => undo_expiry(&place).await.map(usize::from),
             };
             match done {
                 Ok(count) => swept.removed += count,
@@ -163,7 +163,7 @@ impl RemnantSweeper<'_> {
     async fn remove_losers(&self, place: &ArchiveHandle, listed: &ListedBackup) -> Result<usize, ArchiveTaskError> {
         let Self { store, cluster, known, cancel, .. } = self;
         let manifests = ClusterManifests { store: store.as_ref(), cluster, known, patience: PATIENCE, cancel };
-        let winner = match manifests.fetch_believed(&listed.id).await {
+        let winner = match manifests.fetch_unaltered(&listed.id).await {
             Ok(found) => found.manifest.data,
             // It went, or is not understood: then nothing is known of the data either.
             Err(

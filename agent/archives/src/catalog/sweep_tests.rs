@@ -44,17 +44,17 @@ fn only_what_nobody_can_need_is_a_remnant() {
     let month = 30 * DAY;
     for (case, listed, hour, expected) in [
         ("a good archive", listed(true, None, false, &[0]), 99 * DAY, None),
-        ("data of a loser", listed(true, None, false, &[0, 0]), DAY, Some(Remnant::Losers)),
+        ("data of a loser", listed(true, None, false, &[0, 0]), DAY, Some(BackupRemnant::Losers)),
         ("an attempt that may go on", listed(true, None, false, &[1, 1]), DAY, None),
         ("data without a manifest", listed(false, None, false, &[0]), 99 * DAY, None),
         ("a deletion under way", listed(true, Some(1), false, &[0]), DAY, None),
         ("a deletion that was cut off before the manifest went", listed(true, Some(0), false, &[0]), 99 * DAY, None),
         ("the same, and data of a loser", listed(true, Some(0), false, &[0, 0]), 99 * DAY, None),
-        ("one whose manifest went", listed(false, Some(0), false, &[0]), DAY, Some(Remnant::Rest)),
+        ("one whose manifest went", listed(false, Some(0), false, &[0]), DAY, Some(BackupRemnant::Rest)),
         ("one whose manifest went less than a day ago", listed(false, Some(1), false, &[0]), DAY, None),
         ("pinned since", listed(false, Some(0), true, &[0]), 99 * DAY, None),
         ("the word alone", listed(false, Some(0), false, &[]), month - 1, None),
-        ("the word alone, after a month", listed(false, Some(0), false, &[]), month, Some(Remnant::Mark)),
+        ("the word alone, after a month", listed(false, Some(0), false, &[]), month, Some(BackupRemnant::Mark)),
     ] {
         assert_eq!(remnant_of(&listed, &[], at(hour)), expected, "{case}");
     }
@@ -64,11 +64,16 @@ fn only_what_nobody_can_need_is_a_remnant() {
 fn the_word_that_an_archive_was_given_up_is_taken_back_where_its_record_keeps_it() {
     let given_up = listed(true, Some(0), false, &[0]);
     for (case, records, hour, expected) in [
-        ("kept", vec![complete()], DAY, Some(Remnant::TakenBack)),
+        ("kept", vec![complete()], DAY, Some(BackupRemnant::TakenBack)),
         ("kept, and given up in this moment", vec![complete()], DAY - 1, None),
         ("let go", vec![RecordState::Leaving], 99 * DAY, None),
         ("let go by one of two", vec![complete(), RecordState::Leaving], 99 * DAY, None),
-        ("a run that failed, and its import", vec![RecordState::Failed, complete()], DAY, Some(Remnant::TakenBack)),
+        (
+            "a run that failed, and its import",
+            vec![RecordState::Failed, complete()],
+            DAY,
+            Some(BackupRemnant::TakenBack),
+        ),
         ("a run that failed", vec![RecordState::Failed], 99 * DAY, None),
         ("no record", vec![], 99 * DAY, None),
     ] {

@@ -17,7 +17,7 @@ use lifeboat_storage::{
 use zeroize::Zeroizing;
 
 use super::credentials::entries_of;
-use super::spec_slips::check_spec;
+use super::spec_check::check_spec;
 use super::{LocationError, credentials_of, lock_of, s3_config};
 
 /// A bucket, as a location describes it.

@@ -4,7 +4,7 @@
 //! Reads and, once, writes one small object. Buckets need none.
 
 use bytes::Bytes;
-use lifeboat_crds::location::{AccessMode, Sight};
+use lifeboat_crds::location::{AccessMode, DirectoryView};
 use lifeboat_crds::{EtcdBackupLocation, NodeName, layout};
 use lifeboat_storage::{ListRequest, ObjectKey, ObjectStore, PutMode, StoreError};
 
@@ -49,7 +49,7 @@ pub async fn read_mark(
 }
 
 /// The same, where nothing may be left: asks for what a cluster has there, and gives the mark, if there is one.
-pub async fn see_mark(
+pub async fn peek_mark(
     store: &dyn ObjectStore,
     location: &EtcdBackupLocation,
     cluster: &str,
@@ -79,7 +79,7 @@ pub async fn check_directory(
 }
 
 /// What masters told of the directory.
-fn sights_of(location: &EtcdBackupLocation) -> &[Sight] {
+fn sights_of(location: &EtcdBackupLocation) -> &[DirectoryView] {
     location.status.as_ref().map_or(&[][..], |status| &status.sights)
 }
 
@@ -98,7 +98,7 @@ async fn read(store: &dyn ObjectStore, key: &ObjectKey) -> Result<Option<String>
 }
 
 /// Another master that told of another directory.
-fn who_differs<'s>(sights: &'s [Sight], me: &NodeName, own: &str) -> Option<&'s NodeName> {
+fn who_differs<'s>(sights: &'s [DirectoryView], me: &NodeName, own: &str) -> Option<&'s NodeName> {
     sights.iter().find(|sight| sight.node_name != *me && sight.directory_id != own).map(|sight| &sight.node_name)
 }
 
@@ -144,7 +144,8 @@ mod tests {
         let mark = read_mark(&mounted, &location("ReadWrite"), &"m1".into()).await.unwrap().unwrap();
         let seen_by = |nodes: &[&str]| {
             let mut location = location("ReadWrite");
-            let sights = nodes.iter().map(|node| Sight { node_name: (*node).into(), directory_id: mark.clone() });
+            let sights =
+                nodes.iter().map(|node| DirectoryView { node_name: (*node).into(), directory_id: mark.clone() });
             location.status = Some(EtcdBackupLocationStatus { sights: sights.collect(), ..Default::default() });
             location
         };
@@ -165,7 +166,7 @@ mod tests {
 
     #[test]
     fn a_master_differs_from_others_and_never_from_itself() {
-        let sight = |node: &str, id: &str| Sight { node_name: node.into(), directory_id: id.into() };
+        let sight = |node: &str, id: &str| DirectoryView { node_name: node.into(), directory_id: id.into() };
         let sights = [sight("m1", "aa"), sight("m2", "bb")];
         assert_eq!(who_differs(&sights, &"m2".into(), "aa"), None, "its own sight is of before");
         assert_eq!(who_differs(&sights, &"m3".into(), "bb"), Some(&"m1".into()));

@@ -2,7 +2,8 @@
 //!
 //! A host id is on a host's disk and not in etcd, so a cluster that was restored from another's backup is told apart
 //! from that other one, although both have the same UID. Whoever writes or deletes in a location asks
-//! [`Ownership::check`] first; only a probe adds hosts or takes a prefix over. Deciding is pure ([`plan_ownership`]).
+//! [`OwnershipChecker::check`] first; only a probe adds hosts or takes a prefix over. Deciding is pure
+//! ([`plan_ownership`]).
 
 use std::fmt;
 use std::time::Duration;
@@ -128,7 +129,7 @@ pub struct OwnershipClaim {
 
 /// The place of one cluster in a store, as one of its hosts sees it.
 #[derive(Clone, Copy, Debug)]
-pub struct Ownership<'o> {
+pub struct OwnershipChecker<'o> {
     pub store: &'o dyn ObjectStore,
     /// UID of the kube-system namespace.
     pub cluster: &'o str,
@@ -139,7 +140,7 @@ pub struct Ownership<'o> {
     pub cancel: &'o CancellationToken,
 }
 
-impl Ownership<'_> {
+impl OwnershipChecker<'_> {
     /// Whether this host may write and delete below its cluster's prefix: one small read. To be asked before any write.
     pub async fn check(&self) -> Result<(), OwnershipError> {
         match self.fetch().await? {

@@ -102,8 +102,14 @@ impl OwnershipFixture {
         Self { store: FaultyStore::new(MemoryStore::new()), cancel: CancellationToken::new() }
     }
 
-    fn of<'p>(&'p self, me: &'p HostId) -> Ownership<'p> {
-        Ownership { store: &self.store, cluster: UID, me, patience: Duration::from_millis(1), cancel: &self.cancel }
+    fn of<'p>(&'p self, me: &'p HostId) -> OwnershipChecker<'p> {
+        OwnershipChecker {
+            store: &self.store,
+            cluster: UID,
+            me,
+            patience: Duration::from_millis(1),
+            cancel: &self.cancel,
+        }
     }
 }
 

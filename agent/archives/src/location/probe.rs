@@ -16,7 +16,7 @@ use lifeboat_storage::{
 };
 
 use super::mark::read_mark;
-use super::ownership::{Ownership, OwnershipClaim, OwnershipError, live_hosts};
+use super::ownership::{OwnershipChecker, OwnershipClaim, OwnershipError, live_hosts};
 use super::{LocationError, LocationOpener, store_reason};
 use crate::archive::encryption::parse_recipients;
 use lifeboat_master::host::identity::HostId;
@@ -104,7 +104,7 @@ impl LocationProber {
         let claim = OwnershipClaim { masters, take_over: result.take_over.clone() };
         let cancel = CancellationToken::new();
         let (cluster, me) = (self.cluster_uid.as_str(), &self.host_id);
-        let ownership = Ownership { store, cluster, me, patience: OWNER_PATIENCE, cancel: &cancel };
+        let ownership = OwnershipChecker { store, cluster, me, patience: OWNER_PATIENCE, cancel: &cancel };
         match ownership.settle(&claim, is_conditional, now).await {
             Ok(record) => result.owner = Some(record.owner),
             Err(error) => {

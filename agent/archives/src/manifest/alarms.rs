@@ -25,14 +25,14 @@ pub fn holds_no_alarm(manifest: &Manifest) -> bool {
 }
 
 /// What is to be known before a backup with alarms is restored; nothing where it is not known to hold any.
-pub fn alarm_words(manifest: &Manifest) -> Option<String> {
+pub fn alarm_warning(manifest: &Manifest) -> Option<String> {
     let Manifest { snapshot, cluster, .. } = manifest;
     let name_of = |id: &str| Some(cluster.members.iter().find(|member| member.id == id)?.name.clone());
     words(snapshot.alarms.as_ref()?, name_of, Some(&snapshot.member))
 }
 
 /// The same of a file, which does not tell from which member it was taken.
-pub fn alarm_words_of_file(database: &Database) -> Option<String> {
+pub fn file_alarm_warning(database: &Database) -> Option<String> {
     let is = |id: u64, text: &str| format!("{id:016x}") == text;
     let name_of = |id: &str| Some(database.members.iter().find(|member| is(member.id, id))?.name.clone());
     words(&alarms_in(database), name_of, None)
@@ -97,7 +97,7 @@ mod tests {
             (json!([{"kind": "NOSPACE", "memberId": "0a"}]), "NOSPACE, as the database was full"),
         ] {
             let manifest = manifest(alarms);
-            let words = alarm_words(&manifest).unwrap();
+            let words = alarm_warning(&manifest).unwrap();
             assert!(words.contains(expected) && !holds_no_alarm(&manifest), "{words}");
         }
     }
@@ -105,7 +105,7 @@ mod tests {
     #[test]
     fn a_backup_of_a_version_that_did_not_tell_is_neither_with_nor_without_alarms() {
         let (none, unknown) = (manifest(json!([])), manifest(json!(null)));
-        assert_eq!((alarm_words(&none), alarm_words(&unknown)), (None, None));
+        assert_eq!((alarm_warning(&none), alarm_warning(&unknown)), (None, None));
         assert!(holds_no_alarm(&none) && !holds_no_alarm(&unknown));
     }
 }

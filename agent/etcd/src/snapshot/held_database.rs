@@ -84,7 +84,7 @@ impl SnapshotStream {
 
     /// Ends when etcd has let go of the file that is read here; never, where none is. Whoever keeps it open keeps a
     /// restore waiting.
-    pub fn let_go(&self) -> impl Future<Output = ()> + Send + use<> {
+    pub fn file_released(&self) -> impl Future<Output = ()> + Send + use<> {
         let database = self.held.as_ref().map(|held| Arc::clone(&held.database));
         async move {
             let Some(database) = database else { return std::future::pending().await };

@@ -8,7 +8,7 @@ mod world;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lifeboat_crds::journal::{Down, Record};
+use lifeboat_crds::journal::{Record, StoppedProgram};
 use lifeboat_crds::mark::{Outcome, Reason, Verdict, decision_key, outcome_key};
 use lifeboat_crds::order::OrderedMember;
 use lifeboat_protocol::Phase;
@@ -308,7 +308,11 @@ async fn old_data_that_cannot_run_keeps_neither_this_restore_from_its_end_nor_th
     let begun = tokio::time::Instant::now();
     assert_eq!(world.run_all(&id).await, [Outcome::RolledBack; 2]);
     assert!(begun.elapsed() < Duration::from_secs(300), "{:?}", begun.elapsed());
-    assert!(has_recorded(&world.masters()[0], &Record::LeftDown { program: Down::Etcd }), "{}", world.story());
+    assert!(
+        has_recorded(&world.masters()[0], &Record::LeftDown { program: StoppedProgram::Etcd }),
+        "{}",
+        world.story()
+    );
     let key = ObjectKey::parse(outcome_key(PLACE, &id, &name(0))).unwrap();
     let outcome = String::from_utf8(world.store.get_small(&key, 1 << 16).await.unwrap().to_vec()).unwrap();
     assert!(outcome.contains("etcd does not run on it"), "{outcome}");

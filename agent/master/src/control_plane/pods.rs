@@ -16,7 +16,7 @@ use super::links::{adopt_link, keep_link, link_to_put_back};
 use crate::host::crashsafe::{self, FileWriteError};
 use crate::host::encoding::decode_text;
 use crate::host::loopback::{is_kept_to_loopback, kept_to_loopback};
-use crate::host::missing::if_there;
+use crate::host::optional_file::none_if_missing;
 use crate::host::servers::{ManifestServers, PROGRAMS};
 
 pub const ETCD: &str = "etcd";
@@ -183,7 +183,7 @@ impl StaticPodFiles {
     }
 
     /// Whether the kubelet has every manifest again. One that somebody changes there stays as it is.
-    pub fn is_given_back(&self) -> Result<bool, StaticPodFilesError> {
+    pub fn are_manifests_back(&self) -> Result<bool, StaticPodFilesError> {
         if !self.is_saved() {
             return Ok(true);
         }
@@ -279,7 +279,7 @@ impl StaticPodFiles {
     /// Puts back what is missing of the manifests, etcd's first, and replaces nothing: etcd's may have been changed to
     /// join. Where others lie there without etcd's this master is being set up anew, as by `kubeadm join`, which writes
     /// etcd's last: then nothing is put back, and `false` is said.
-    pub fn give_back(&self) -> Result<bool, StaticPodFilesError> {
+    pub fn return_manifests(&self) -> Result<bool, StaticPodFilesError> {
         let PresentManifests { etcd, clients } = self.followed()?;
         if clients && !etcd {
             return Ok(false);
@@ -349,7 +349,7 @@ impl StaticPodFiles {
 }
 
 fn read(path: &Path) -> Result<Option<Vec<u8>>, StaticPodFilesError> {
-    if_there(std::fs::read(path)).map_err(StaticPodFilesError::disk("read", path))
+    none_if_missing(std::fs::read(path)).map_err(StaticPodFilesError::disk("read", path))
 }
 
 fn keep(followed: &Path, saved: &Path) -> Result<(), StaticPodFilesError> {
@@ -420,10 +420,10 @@ mod tests {
         let before = all(&pods);
         pods.save().unwrap();
         assert!(pods.is_saved());
-        assert!(pods.is_given_back().unwrap());
+        assert!(pods.are_manifests_back().unwrap());
         pods.hold().unwrap();
         pods.hold().unwrap();
-        assert!(!pods.is_given_back().unwrap());
+        assert!(!pods.are_manifests_back().unwrap());
         assert_eq!(all(&pods).into_keys().collect::<Vec<_>>(), ["registry.yaml"]);
         assert_eq!(pods.followed().unwrap(), PresentManifests::default());
         pods.start_alone(EtcdClients::Loopback).unwrap();
@@ -440,7 +440,7 @@ mod tests {
         assert!(!pods.has_other_etcd().unwrap() && pods.has_own_etcd().unwrap());
         assert!(!all(&pods).contains_key("kube-scheduler.yaml"), "it would end itself without an API server");
         pods.start_all().unwrap();
-        assert!(!pods.is_alone() && pods.is_given_back().unwrap());
+        assert!(!pods.is_alone() && pods.are_manifests_back().unwrap());
         assert_eq!(all(&pods), before);
     }
 
@@ -471,7 +471,7 @@ mod tests {
         pods.save().unwrap();
         pods.hold().unwrap();
         std::fs::write(dir.path().join("kept/etcd.yaml"), manifest("etcd", "")).unwrap();
-        assert!(pods.give_back().unwrap());
+        assert!(pods.return_manifests().unwrap());
         assert_eq!((all(&pods), link("etcd.yaml"), link("kube-apiserver.yaml")), (before, None, links[1].clone()));
     }
 
@@ -526,7 +526,7 @@ mod tests {
         pods.hold().unwrap();
         let next = StaticPodFiles::new(pods.followed.clone(), &dir.path().join("next"));
         next.adopt(pods.saved()).unwrap();
-        assert!(next.is_saved() && !next.is_given_back().unwrap());
+        assert!(next.is_saved() && !next.are_manifests_back().unwrap());
         next.start_all().unwrap();
         assert_eq!(all(&next), before);
     }
@@ -582,20 +582,20 @@ mod tests {
         let before = all(&pods);
         pods.save().unwrap();
         pods.hold().unwrap();
-        assert!(pods.give_back().unwrap());
+        assert!(pods.return_manifests().unwrap());
         assert_eq!(all(&pods), before);
         pods.hold().unwrap();
         // `kubeadm join` has written all but etcd's.
         for program in CLIENTS {
             std::fs::write(pods.followed.join(format!("{program}.yaml")), manifest(program, "")).unwrap();
         }
-        assert!(!pods.give_back().unwrap());
+        assert!(!pods.return_manifests().unwrap());
         assert!(!pods.followed().unwrap().etcd);
         // Somebody has etcd join by hand.
         pods.hold().unwrap();
         let joins = manifest("etcd", "    - --initial-cluster-state=existing\n");
         std::fs::write(pods.followed.join("etcd.yaml"), &joins).unwrap();
-        assert!(pods.give_back().unwrap() && pods.followed().unwrap().clients);
+        assert!(pods.return_manifests().unwrap() && pods.followed().unwrap().clients);
         assert_eq!(std::fs::read_to_string(pods.followed.join("etcd.yaml")).unwrap(), joins);
         pods.forget().unwrap();
         assert!(!pods.is_saved() && !pods.saved().exists());

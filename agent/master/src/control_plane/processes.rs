@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::pods::{CLIENTS, ETCD};
-use crate::data_volume::standstill::find_answering;
+use crate::data_volume::exclusive_access::find_listening_address;
 use crate::host::open_files::FileSet;
 
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
@@ -126,7 +126,7 @@ pub async fn end_on_thread(
     hurry_at: Option<SocketAddr>,
 ) -> Result<(), String> {
     let ended = tokio::task::spawn_blocking(move || {
-        let is_deaf = |_: &HostProcess| hurry_at.is_some_and(|address| find_answering(&[address]).is_none());
+        let is_deaf = |_: &HostProcess| hurry_at.is_some_and(|address| find_listening_address(&[address]).is_none());
         end_processes(&processes, patience, is_deaf)
     });
     ended.await.map_err(|error| error.to_string())?

@@ -12,7 +12,7 @@ use rustix::fs::{AtFlags, CWD, RenameFlags, StatxFlags, renameat_with, statx};
 use super::error::DataVolumeError;
 use super::layout::EtcdDirectories;
 use crate::host::crashsafe::{self, sync_parent};
-use crate::host::missing::if_there;
+use crate::host::optional_file::none_if_missing;
 
 const MOUNTS: &str = "/proc/self/mountinfo";
 
@@ -37,7 +37,7 @@ pub fn rename_durably(from: &Path, to: &Path, flags: RenameFlags) -> Result<(), 
 }
 
 /// Whether etcd's directories can change places with others in one step: tried, as far as that changes nothing.
-pub fn check_places(place: &EtcdDirectories) -> Result<(), DataVolumeError> {
+pub fn check_exchangeable(place: &EtcdDirectories) -> Result<(), DataVolumeError> {
     check_data_movable(place)?;
     try_exchange(&place.own_directory())?;
     match place.wal_dir.as_deref().and_then(Path::parent) {
@@ -79,7 +79,7 @@ fn check_movable(path: &Path) -> Result<(), DataVolumeError> {
 
 /// The first mount point below a directory, if it is there. What another mount covers is listed too, and does no harm.
 fn find_mount_below(directory: &Path) -> Result<Option<PathBuf>, DataVolumeError> {
-    let found = if_there(directory.canonicalize()).map_err(DataVolumeError::disk("looked at", directory))?;
+    let found = none_if_missing(directory.canonicalize()).map_err(DataVolumeError::disk("looked at", directory))?;
     let Some(directory) = found else { return Ok(None) };
     let mounts = std::fs::read(MOUNTS).map_err(DataVolumeError::disk("read", Path::new(MOUNTS)))?;
     let is_seen = |point: &PathBuf| {
@@ -140,7 +140,7 @@ pub fn try_exchange(directory: &Path) -> Result<(), DataVolumeError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::data_volume::layout::OwnMember;
+    use crate::data_volume::layout::MemberAddress;
 
     #[test]
     fn what_cannot_change_places_is_refused_before_anything_is_touched() {
@@ -150,14 +150,14 @@ mod tests {
             volume: data.clone(),
             data_dir: data.clone(),
             wal_dir: Some(dir.path().join("wal")),
-            own: OwnMember { name: "m0".into(), peer_urls: vec![] },
+            own: MemberAddress { name: "m0".into(), peer_urls: vec![] },
         };
         for path in [place.member(), place.wal()] {
             std::fs::create_dir_all(path).unwrap();
         }
         crashsafe::make_directory(&place.own_directory(), 0o700).unwrap();
-        check_places(&place).unwrap();
-        let with = |wal: &Path| check_places(&EtcdDirectories { wal_dir: Some(wal.to_owned()), ..place.clone() });
+        check_exchangeable(&place).unwrap();
+        let with = |wal: &Path| check_exchangeable(&EtcdDirectories { wal_dir: Some(wal.to_owned()), ..place.clone() });
         let words = with(Path::new("/proc")).unwrap_err();
         assert!(words.is_refusal() && words.to_string().contains("mount point"), "{words}");
         let link = place.data_dir.join("link");

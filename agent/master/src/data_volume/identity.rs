@@ -11,7 +11,7 @@ use memchr::memmem;
 use prost::encoding::decode_varint;
 
 use super::stored_object::{is_encrypted, read_object};
-use crate::host::missing::if_there;
+use crate::host::optional_file::none_if_missing;
 
 /// How the key of the namespace ends, whatever the API server's `--etcd-prefix` is.
 const KUBE_SYSTEM: &[u8] = b"/namespaces/kube-system";
@@ -21,7 +21,7 @@ const CHUNK: usize = 1 << 20;
 
 /// Who a WAL directory belongs to; nothing where it has no file with a head.
 pub fn read_wal_head(directory: &Path) -> io::Result<Option<WalHead>> {
-    let Some(entries) = if_there(std::fs::read_dir(directory))? else { return Ok(None) };
+    let Some(entries) = none_if_missing(std::fs::read_dir(directory))? else { return Ok(None) };
     let mut files: Vec<PathBuf> = entries.map(|entry| entry.map(|entry| entry.path())).collect::<Result<_, _>>()?;
     files.retain(|path| path.extension().is_some_and(|extension| extension == "wal"));
     files.sort();

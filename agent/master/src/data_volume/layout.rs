@@ -2,11 +2,16 @@
 
 use std::path::{Path, PathBuf};
 
+use serde::{Deserialize, Serialize};
+
 /// Mode of files that hold secrets of the cluster.
 pub const PRIVATE: u32 = 0o600;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct OwnMember {
+/// Name and peer URLs of a member: one entry of etcd's `--initial-cluster`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(rename = "OrderMember", description = "A member of the new cluster.")]
+pub struct MemberAddress {
     /// etcd's `--name`.
     pub name: String,
     /// etcd's `--initial-advertise-peer-urls`.
@@ -21,13 +26,13 @@ pub struct EtcdDirectories {
     /// etcd's data directory, the volume itself or below it.
     pub data_dir: PathBuf,
     pub wal_dir: Option<PathBuf>,
-    pub own: OwnMember,
+    pub own: MemberAddress,
 }
 
 #[cfg(any(test, feature = "fixtures"))]
 impl EtcdDirectories {
     pub fn in_directory(directory: &Path) -> Self {
-        let own = OwnMember { name: "m0".into(), peer_urls: vec![] };
+        let own = MemberAddress { name: "m0".into(), peer_urls: vec![] };
         Self { volume: directory.to_owned(), data_dir: directory.to_owned(), wal_dir: None, own }
     }
 }

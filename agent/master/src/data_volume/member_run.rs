@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use super::error::DataVolumeError;
 use super::layout::{EtcdDirectories, PRIVATE};
 use crate::host::crashsafe::{self, sync_directory};
-use crate::host::missing::{if_there, read_json};
+use crate::host::optional_file::{none_if_missing, read_json};
 
 const RUNS: &str = "member";
 /// The namespace of runs that were begun on the master.
@@ -149,11 +149,11 @@ impl MemberRunDirectory {
     }
 
     /// Whether etcd's pod was given the command of this run, as far as who gave it lived to note it.
-    pub fn was_given(&self) -> bool {
+    pub fn was_command_written(&self) -> bool {
         self.given().exists()
     }
 
-    pub fn note_given(&self) -> Result<(), DataVolumeError> {
+    pub fn note_command_written(&self) -> Result<(), DataVolumeError> {
         Ok(crashsafe::replace_file(&self.given(), b"", PRIVATE)?)
     }
 
@@ -241,7 +241,7 @@ pub fn last_end(lifeboat: &Path) -> Result<Option<(SystemTime, MemberEnd)>, Data
 
 fn all_runs(lifeboat: &Path) -> Result<Vec<(RestoreId, MemberRunDirectory)>, DataVolumeError> {
     let runs = lifeboat.join(RUNS);
-    let entries = if_there(std::fs::read_dir(&runs)).map_err(DataVolumeError::disk("read", &runs))?;
+    let entries = none_if_missing(std::fs::read_dir(&runs)).map_err(DataVolumeError::disk("read", &runs))?;
     let mut found = Vec::new();
     for entry in entries.into_iter().flatten() {
         let name = entry.map_err(DataVolumeError::disk("read", &runs))?.file_name();

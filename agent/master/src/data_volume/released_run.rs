@@ -14,7 +14,7 @@ use super::identity::read_wal_head;
 use super::layout::{EtcdDirectories, PRIVATE};
 use super::member_run::{MemberRunDirectory, MemberRunRequest};
 use crate::host::crashsafe;
-use crate::host::missing::if_there;
+use crate::host::optional_file::none_if_missing;
 
 const FORMAT: u32 = 1;
 
@@ -46,7 +46,7 @@ pub fn is_released_run_open(place: &EtcdDirectories) -> bool {
 /// When the journal cannot be read, nothing may be started.
 pub fn adopt_released_run(place: &EtcdDirectories) -> Result<(), DataVolumeError> {
     let path = journal_path(place);
-    let bytes = if_there(std::fs::read(&path)).map_err(DataVolumeError::disk("read", &path))?;
+    let bytes = none_if_missing(std::fs::read(&path)).map_err(DataVolumeError::disk("read", &path))?;
     let Some(bytes) = bytes else { return Ok(()) };
     let bad = |words: String| DataVolumeError::BadJournal { path: path.clone(), words };
     let journal: ReleasedMemberJournal = serde_json::from_slice(&bytes).map_err(|error| bad(error.to_string()))?;

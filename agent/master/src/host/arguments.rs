@@ -8,7 +8,7 @@ use std::ffi::OsStr;
 use serde_norway::Value;
 
 use super::static_pod::PodContainer;
-use super::variables::{EnvValue, expand, from_elsewhere};
+use super::variables::{EnvValue, expand, value_from_message};
 
 /// Where etcd listens for clients unless it is told (server/embed/config.go).
 const DEFAULT_CLIENT_URL: &str = "http://localhost:2379";
@@ -182,11 +182,11 @@ fn read_environment(container: &PodContainer, prefix: &str, arguments: &mut Serv
                 arguments.values.insert(flag, vec![text.clone()]);
             }
             EnvValue::Partly(text) => {
-                arguments.unknown.push(from_elsewhere(&format!("part of {name}")));
+                arguments.unknown.push(value_from_message(&format!("part of {name}")));
                 arguments.values.insert(flag, vec![text.clone()]);
             }
             EnvValue::Elsewhere => {
-                arguments.unknown.push(from_elsewhere(name));
+                arguments.unknown.push(value_from_message(name));
                 arguments.hidden.insert(flag);
             }
         }

@@ -32,7 +32,7 @@ pub fn own_command(name: &str) -> std::io::Result<Command> {
 }
 
 /// A command whose process is killed when the thread that starts it ends.
-pub fn with_parent(program: impl Into<OsString>) -> Command {
+pub fn child_command(program: impl Into<OsString>) -> Command {
     let program = program.into();
     let Ok(mut command) = own_command(WITH_PARENT) else { return Command::new(program) };
     command.arg(getpid().as_raw_nonzero().to_string()).arg("--").arg(program);
@@ -40,7 +40,7 @@ pub fn with_parent(program: impl Into<OsString>) -> Command {
 }
 
 /// Becomes the other program; comes back only where that failed.
-pub fn become_program(parent: i32, words: &[OsString]) -> std::io::Error {
+pub fn exec_program(parent: i32, words: &[OsString]) -> std::io::Error {
     let [program, arguments @ ..] = words else { return std::io::Error::other("no program") };
     if let Err(error) = set_parent_process_death_signal(Some(Signal::KILL)) {
         return error.into();

@@ -19,9 +19,9 @@ use serde::Serialize;
 use self::credentials::{credential_candidates, read_api_server, shown_certificates};
 pub use self::data::is_usual_wal;
 use self::etcd::read_etcd;
-pub use self::etcd::{told_data_dir, volumes_to_compare, wanted_config_file};
+pub use self::etcd::{configured_data_dir, volumes_to_compare, wanted_config_file};
 use self::kublr::KublrFiles;
-use self::platform::{SERVICE_RESTORE, no_etcd_words, platform_of};
+use self::platform::{SERVICE_RESTORE, no_etcd_message, platform_of};
 use super::endpoint::loopback_urls;
 use super::servers::ManifestServers;
 
@@ -268,7 +268,7 @@ pub struct EtcdDiscovery {
 pub fn discover(facts: &HostFacts, overrides: &EtcdOverrides) -> EtcdDiscovery {
     let mut found = EtcdDiscovery { remarks: facts.unreadable.clone(), ..EtcdDiscovery::default() };
     let servers = ManifestServers::read(&facts.manifests);
-    server::remark_on(&servers, facts, &mut found);
+    server::add_server_remarks(&servers, facts, &mut found);
     let (etcd, api_server) = (servers.first("etcd"), servers.first("kube-apiserver"));
     found.platform = platform_of(facts, &servers, &mut found.remarks);
     if let Some(server) = etcd {
@@ -284,13 +284,13 @@ pub fn discover(facts: &HostFacts, overrides: &EtcdOverrides) -> EtcdDiscovery {
         found.endpoint = Some(url);
         found.restore_problems.push(SERVICE_RESTORE.to_owned());
     } else {
-        found.problems.push(no_etcd_words(facts, &servers, found.platform));
+        found.problems.push(no_etcd_message(facts, &servers, found.platform));
         data::volume_without_manifest(facts, &mut found);
     }
     if found.endpoint.is_none() || found.manifest.is_some() {
-        found.restore_problems.extend(platform::restore_words(found.platform));
+        found.restore_problems.extend(platform::unsupported_restore_message(found.platform));
     }
-    found.twice = server::started_twice(&servers, facts);
+    found.twice = server::find_duplicate_programs(&servers, facts);
     found.used_instead = servers.used_instead();
     found.shown_certificates = etcd.map(shown_certificates).unwrap_or_default();
     let access = api_server.map(|server| read_api_server(server, &mut found)).unwrap_or_default();

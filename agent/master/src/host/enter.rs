@@ -27,7 +27,7 @@ pub fn on_host(program: &Path) -> Command {
 }
 
 /// Becomes a program of the host; comes back only where that failed. For a process with one thread.
-pub fn become_host_program(words: &[OsString]) -> std::io::Error {
+pub fn exec_host_program(words: &[OsString]) -> std::io::Error {
     let [program, arguments @ ..] = words else { return std::io::Error::other("no program") };
     let entered = File::open(NAMESPACE)
         .and_then(|namespace| Ok(move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Mount))?));

@@ -17,14 +17,14 @@ use lifeboat_etcd::client::{EtcdEndpoint, TlsFiles};
 use super::certificate::{read_names, read_not_after};
 use super::discovery::kublr::KublrFiles;
 use super::discovery::{
-    CredentialFiles, DistributionMarker, EtcdDiscovery, EtcdOverrides, HostFacts, discover, told_data_dir,
+    CredentialFiles, DistributionMarker, EtcdDiscovery, EtcdOverrides, HostFacts, configured_data_dir, discover,
     volumes_to_compare, wanted_config_file,
 };
 use super::encoding::decode_text;
 use super::ended_certificates::find_ended_certificates;
 use super::endpoint::{host_and_port, reachable_urls};
+pub use super::kubelet::configured_manifest_dir;
 use super::kubelet::find_manifest_dir;
-pub use super::kubelet::told_manifest_dir;
 
 /// A manifest is a few KiB; a file beyond this is something else and is not read into memory.
 const LARGEST_MANIFEST: u64 = 1 << 20;
@@ -115,7 +115,7 @@ pub fn read_host(options: &HostOptions) -> HostView {
     let mut facts = read_facts(root, manifest_dir.as_deref());
     if let Some(given) = &overrides.data_dir {
         let is_other = |told: &PathBuf| told != given && !is_one_directory(root, told, given);
-        facts.contradicted_data_dir = told_data_dir(&facts).filter(is_other);
+        facts.contradicted_data_dir = configured_data_dir(&facts).filter(is_other);
     }
     let mut discovery = discover(&facts, overrides);
     if overrides.endpoint.is_none() {

@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::host::crashsafe::{self, FileWriteError};
-use crate::host::missing::read_json;
+use crate::host::optional_file::read_json;
 
 const WANTED: &str = "wanted.json";
 const BEAT: &str = "beat";

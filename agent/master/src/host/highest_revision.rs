@@ -7,7 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::crashsafe::{self, FileWriteError};
-use super::missing::if_there;
+use super::optional_file::none_if_missing;
 
 const FILE: &str = "highest-revision";
 /// Written at most this often; what is lost with a crash is far below the bump of a restore.
@@ -41,7 +41,7 @@ impl HighestRevision {
     pub fn load(state_dir: &Path) -> Result<Self, RevisionError> {
         let path = state_dir.join(FILE);
         let unreadable = |source| RevisionError::Unreadable { path: path.clone(), source };
-        let text = if_there(std::fs::read_to_string(&path)).map_err(unreadable)?;
+        let text = none_if_missing(std::fs::read_to_string(&path)).map_err(unreadable)?;
         let highest = text.map(|text| text.trim().parse::<i64>()).transpose();
         let highest = highest.map_err(|_| RevisionError::NotANumber { path })?;
         Ok(Self { seen: Mutex::new(KnownRevision { highest, written: None }), ..Self::unknown(state_dir) })

@@ -7,7 +7,7 @@ use std::path::Path;
 use super::arguments::{parse_arguments, variable_of, without_flags};
 use super::endpoint::loopback_urls;
 use super::static_pod::{PodContainer, StaticPod};
-use super::variables::{EnvValue, expand, from_elsewhere};
+use super::variables::{EnvValue, expand, value_from_message};
 
 const PREFIX: &str = "ETCD_";
 
@@ -44,7 +44,7 @@ pub fn host_launch_of(pod: &StaticPod, container: &PodContainer) -> Result<HostE
     for (name, value) in container.env.iter().filter(|(name, _)| name.starts_with(PREFIX)) {
         match value {
             EnvValue::Literal(text) => variables.push((name, text.clone())),
-            EnvValue::Partly(_) | EnvValue::Elsewhere => unknown.push(from_elsewhere(name)),
+            EnvValue::Partly(_) | EnvValue::Elsewhere => unknown.push(value_from_message(name)),
         }
     }
     if container.has_more_env {

@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::crashsafe::{self, FileWriteError};
-use super::missing::if_there;
+use super::optional_file::none_if_missing;
 
 const FILE: &str = "host-id";
 
@@ -72,7 +72,7 @@ pub fn read_host_id(state_dir: &Path) -> Result<Option<HostId>, HostIdentityErro
 
 fn read_file(path: &Path) -> Result<Option<HostId>, HostIdentityError> {
     let unreadable = |source| HostIdentityError::Unreadable { path: path.to_owned(), source };
-    let Some(bytes) = if_there(std::fs::read(path)).map_err(unreadable)? else { return Ok(None) };
+    let Some(bytes) = none_if_missing(std::fs::read(path)).map_err(unreadable)? else { return Ok(None) };
     let id = std::str::from_utf8(&bytes).ok().and_then(HostId::parse);
     id.map(Some).ok_or_else(|| HostIdentityError::NotAnId { path: path.to_owned() })
 }

@@ -14,7 +14,7 @@ use rand::TryRngCore;
 use zeroize::Zeroizing;
 
 use super::crashsafe::{self, FileWriteError};
-use super::missing::if_there;
+use super::optional_file::none_if_missing;
 use super::small_file::read_small;
 
 const INSTALLATION: &str = "installation";
@@ -187,7 +187,7 @@ fn read_text(path: &Path, largest: u64) -> Result<Zeroizing<String>, HostKeysErr
 /// Files of a directory in the order of their names, without those that are being written; none where there is none.
 fn files(directory: &Path) -> Result<Vec<PathBuf>, HostKeysError> {
     let unreadable = |source| HostKeysError::Unreadable { path: directory.to_owned(), source };
-    let entries = if_there(std::fs::read_dir(directory)).map_err(unreadable)?.into_iter().flatten();
+    let entries = none_if_missing(std::fs::read_dir(directory)).map_err(unreadable)?.into_iter().flatten();
     let mut paths: Vec<PathBuf> =
         entries.map(|entry| entry.map(|entry| entry.path())).collect::<Result<_, _>>().map_err(unreadable)?;
     paths.retain(|path| !name(path).starts_with('.'));

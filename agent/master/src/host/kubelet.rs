@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::arguments::ServerArguments;
 use super::encoding::decode_text;
 use super::files::HostRoot;
-use super::missing::if_there;
+use super::optional_file::none_if_missing;
 
 const CONFIG: &str = "/var/lib/kubelet/config.yaml";
 const DEFAULT_MANIFEST_DIR: &str = "/etc/kubernetes/manifests";
@@ -39,7 +39,7 @@ fn arguments_of(root: &HostRoot, running: Vec<String>) -> ServerArguments {
 }
 
 /// Where the kubelet was told to look for static pods; nothing where it was not told.
-pub fn told_manifest_dir(root: &HostRoot) -> Option<PathBuf> {
+pub fn configured_manifest_dir(root: &HostRoot) -> Option<PathBuf> {
     read_told(root, running_line(), &mut Vec::new())
 }
 
@@ -73,7 +73,7 @@ fn read_told(root: &HostRoot, running: Vec<String>, unreadable: &mut Vec<String>
 }
 
 fn read_config(path: &Path) -> Result<Option<PathBuf>, String> {
-    let text = if_there(std::fs::read(path).and_then(decode_text));
+    let text = none_if_missing(std::fs::read(path).and_then(decode_text));
     let Some(text) = text.map_err(|error| format!("cannot be read ({error})"))? else { return Ok(None) };
     let config = serde_norway::from_str::<KubeletConfig>(text.trim_start_matches('\u{feff}'));
     Ok(config.map_err(|error| format!("is not understood ({error})"))?.static_pod_path)

@@ -29,11 +29,11 @@ struct KubeConfig {
 #[derive(Deserialize)]
 struct NamedContext {
     name: String,
-    context: Context,
+    context: KubeConfigContext,
 }
 
 #[derive(Deserialize)]
-struct Context {
+struct KubeConfigContext {
     #[serde(default)]
     user: String,
 }
@@ -41,12 +41,12 @@ struct Context {
 #[derive(Deserialize)]
 struct NamedUser {
     name: String,
-    user: User,
+    user: KubeConfigUser,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case")]
-struct User {
+struct KubeConfigUser {
     client_certificate: Option<PathBuf>,
     client_certificate_data: Option<String>,
 }
@@ -67,15 +67,15 @@ fn ended_certificate(root: &HostRoot, line: &ServerArguments, now: Timestamp) ->
     let user = users.into_iter().find(|user| user.name == context.user)?.user;
     let (place, not_after) = match user {
         // Data counts more than a file (client-go, rest/config.go).
-        User { client_certificate_data: Some(data), .. } => {
+        KubeConfigUser { client_certificate_data: Some(data), .. } => {
             (kubeconfig.to_owned(), parse_not_after(&STANDARD.decode(data.trim()).ok()?).ok()?)
         }
-        User { client_certificate: Some(path), .. } => {
+        KubeConfigUser { client_certificate: Some(path), .. } => {
             let path = kubeconfig.parent().unwrap_or(Path::new("/")).join(path);
             let not_after = read_not_after(&root.resolve(&path)).ok()?;
             (path, not_after)
         }
-        User { client_certificate: None, client_certificate_data: None } => return None,
+        KubeConfigUser { client_certificate: None, client_certificate_data: None } => return None,
     };
     (not_after < now).then(|| {
         format!(

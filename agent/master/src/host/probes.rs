@@ -8,16 +8,16 @@ const THRESHOLD: &str = "failureThreshold:";
 const PERIOD: u64 = 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ProbePatience {
+pub struct ProbeTolerance {
     probe: &'static str,
     seconds: u64,
 }
 
 /// Until etcd's first answer: a database of etcd's largest size is unpacked and proven within this on a disk of 10
 /// MB/s, and fetched by a learner.
-pub const AT_START: ProbePatience = ProbePatience { probe: "startupProbe:", seconds: 3_600 };
+pub const AT_START: ProbeTolerance = ProbeTolerance { probe: "startupProbe:", seconds: 3_600 };
 /// While etcd serves: longer than a defragmentation may take (`etcd::quota`).
-pub const AT_WORK: ProbePatience = ProbePatience { probe: "livenessProbe:", seconds: 900 };
+pub const AT_WORK: ProbeTolerance = ProbeTolerance { probe: "livenessProbe:", seconds: 900 };
 
 #[derive(Clone, Copy, Debug)]
 pub struct LineNotes<'n> {
@@ -27,14 +27,15 @@ pub struct LineNotes<'n> {
 }
 
 /// The manifest with probes that wait as long at least. One that is not written in block style stays as it is.
-pub fn extend_probes(text: &str, patience: &[ProbePatience], notes: LineNotes<'_>) -> String {
+pub fn extend_probes(text: &str, patience: &[ProbeTolerance], notes: LineNotes<'_>) -> String {
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
     let mut widened = String::with_capacity(text.len());
     let mut rest = lines.as_slice();
     while let Some((line, after)) = rest.split_first() {
         widened.push_str(line);
         rest = after;
-        let Some(ProbePatience { seconds, .. }) = patience.iter().find(|patience| line.trim() == patience.probe) else {
+        let Some(ProbeTolerance { seconds, .. }) = patience.iter().find(|patience| line.trim() == patience.probe)
+        else {
             continue;
         };
         let below = after.iter().take_while(|next| indent_of(next) > indent_of(line)).count();
@@ -57,7 +58,7 @@ pub fn extend_probes(text: &str, patience: &[ProbePatience], notes: LineNotes<'_
     widened
 }
 
-pub fn as_before(line: &str, instead_of: &str) -> String {
+pub fn restore_probes(line: &str, instead_of: &str) -> String {
     match (line.split_once(THRESHOLD), line.split_once(instead_of)) {
         (Some((indent, _)), Some((_, said))) => format!("{indent}{THRESHOLD}{said}"),
         (_, None) | (None, _) => line.to_owned(),
@@ -94,7 +95,7 @@ mod tests {
             let widened = extend_probes(&text, &[AT_START], NOTES);
             assert!(widened.contains(expected) && widened.ends_with("    name: etcd\n"), "{widened}");
             let kept = widened.split_inclusive('\n').filter(|line| !line.ends_with("# ours\n"));
-            assert_eq!(kept.map(|line| as_before(line, NOTES.instead_of)).collect::<String>(), text);
+            assert_eq!(kept.map(|line| restore_probes(line, NOTES.instead_of)).collect::<String>(), text);
             assert_eq!(extend_probes(&text, &[AT_WORK], NOTES), text, "another probe");
             assert_eq!(extend_probes(&widened, &[AT_START], NOTES), widened, "done twice");
         }

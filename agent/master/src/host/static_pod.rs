@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_norway::Value;
 
 use super::pod_document::{InvalidPodError, PodDocument};
-use super::variables::{EnvValue, Variables, expand, value_after};
+use super::variables::{ContainerEnvironment, EnvValue, expand, value_after};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StaticPod {
@@ -28,7 +28,7 @@ pub struct PodContainer {
     pub image: Option<String>,
     pub command: Vec<String>,
     pub args: Vec<String>,
-    pub env: Variables,
+    pub env: ContainerEnvironment,
     /// Whether it gets further variables from other objects (`envFrom`).
     pub has_more_env: bool,
     /// Where its program starts; the image says so where this does not.
@@ -309,7 +309,7 @@ impl From<WireContainer> for PodContainer {
             volume_mounts,
             ports: _,
         } = wire;
-        let mut env = Variables::new();
+        let mut env = ContainerEnvironment::new();
         for WireEnv { name, value, value_from } in variables {
             let value = match value_from {
                 Some(_) => EnvValue::Elsewhere,

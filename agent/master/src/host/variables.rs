@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-pub type Variables = BTreeMap<String, EnvValue>;
+pub type ContainerEnvironment = BTreeMap<String, EnvValue>;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum EnvValue {
@@ -14,14 +14,14 @@ pub enum EnvValue {
     Elsewhere,
 }
 
-pub fn value_after(before: &Variables, text: &str) -> EnvValue {
+pub fn value_after(before: &ContainerEnvironment, text: &str) -> EnvValue {
     let mut unknown = Vec::new();
     let value = expand(text, before, &mut unknown);
     if unknown.is_empty() { EnvValue::Literal(value) } else { EnvValue::Partly(value) }
 }
 
 /// `$(NAME)` as the kubelet expands it; `$$` is a dollar; a name that is not known stays as it is written.
-pub fn expand(text: &str, variables: &Variables, unknown: &mut Vec<String>) -> String {
+pub fn expand(text: &str, variables: &ContainerEnvironment, unknown: &mut Vec<String>) -> String {
     let mut expanded = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(at) = rest.find('$') {
@@ -34,11 +34,11 @@ pub fn expand(text: &str, variables: &Variables, unknown: &mut Vec<String>) -> S
             match variables.get(name) {
                 Some(EnvValue::Literal(value)) => expanded.push_str(value),
                 Some(EnvValue::Partly(value)) => {
-                    unknown.push(from_elsewhere(&format!("part of $({name}) in {text:?}")));
+                    unknown.push(value_from_message(&format!("part of $({name}) in {text:?}")));
                     expanded.push_str(value);
                 }
                 Some(EnvValue::Elsewhere) => {
-                    unknown.push(from_elsewhere(&format!("$({name}) in {text:?}")));
+                    unknown.push(value_from_message(&format!("$({name}) in {text:?}")));
                     expanded.push_str(&format!("$({name})"));
                 }
                 None => expanded.push_str(&format!("$({name})")),
@@ -53,7 +53,7 @@ pub fn expand(text: &str, variables: &Variables, unknown: &mut Vec<String>) -> S
     expanded
 }
 
-pub fn from_elsewhere(what: &str) -> String {
+pub fn value_from_message(what: &str) -> String {
     format!("{what} gets its value from elsewhere (valueFrom), not from the manifest: write the value itself there")
 }
 
@@ -63,7 +63,7 @@ mod tests {
 
     #[test]
     fn a_variable_holds_those_before_it() {
-        let mut variables = Variables::from([("IP".to_owned(), EnvValue::Elsewhere)]);
+        let mut variables = ContainerEnvironment::from([("IP".to_owned(), EnvValue::Elsewhere)]);
         for (name, text, expected) in [
             ("HOST", "m1", EnvValue::Literal("m1".into())),
             ("NAME", "etcd-$(HOST)", EnvValue::Literal("etcd-m1".into())),

@@ -42,7 +42,7 @@ pub struct HostArguments {
 impl HostArguments {
     /// This program on the host, where this process sees the host's file system somewhere else than the host itself
     /// does.
-    pub fn program_elsewhere(&self) -> Option<&Path> {
+    pub fn host_program(&self) -> Option<&Path> {
         (self.host_root != Path::new("/")).then_some(self.host_program.as_path())
     }
 

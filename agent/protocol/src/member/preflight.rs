@@ -1,7 +1,7 @@
 //! Whether the others can spare a member: arithmetic. Pure.
 
 use super::next::QuorumRefusal;
-use super::seen::{ClusterSeen, MemberSeen, OtherMember, OwnEntry};
+use super::seen::{ClusterSeen, MemberSeen, OwnEntry, PeerHealth};
 
 pub(crate) fn may_spare(seen: &MemberSeen<'_>) -> Result<OwnEntry, QuorumRefusal> {
     if seen.cancel {
@@ -23,7 +23,7 @@ pub(crate) fn may_spare(seen: &MemberSeen<'_>) -> Result<OwnEntry, QuorumRefusal
 /// Before a member is removed: all others are healthy, and a quorum. etcd before 3.5.30 and 3.6.11 adds nobody, not
 /// even a learner, while a voter does not answer (server/etcdserver/server.go, mayAddMember): the member could not
 /// come back.
-pub fn may_leave(others: &[OtherMember], counts_itself: bool) -> Result<(), QuorumRefusal> {
+pub fn may_leave(others: &[PeerHealth], counts_itself: bool) -> Result<(), QuorumRefusal> {
     has_quorum(others, counts_itself)?;
     let healthy = others.iter().filter(|member| member.healthy).count();
     if healthy == others.len() { Ok(()) } else { Err(QuorumRefusal::NotAll { others: others.len(), healthy }) }
@@ -31,7 +31,7 @@ pub fn may_leave(others: &[OtherMember], counts_itself: bool) -> Result<(), Quor
 
 /// Before any change of membership: healthy other voters ≥ quorum(voters). The cluster must serve without this
 /// member, before and after it.
-pub fn has_quorum(others: &[OtherMember], counts_itself: bool) -> Result<(), QuorumRefusal> {
+pub fn has_quorum(others: &[PeerHealth], counts_itself: bool) -> Result<(), QuorumRefusal> {
     if others.iter().any(|member| member.learner || !member.started) {
         return Err(QuorumRefusal::ChangeUnderWay);
     }

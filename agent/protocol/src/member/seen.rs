@@ -7,9 +7,9 @@ use lifeboat_crds::order::EtcdMemberId;
 use super::ledger::MemberLedger;
 use super::next::MemberEffect;
 
-/// Other names of the same, for callers that use them.
+// The names of release 0.1.0.
 #[doc(hidden)]
-pub use self::MemberLock as Lock;
+pub use self::{MemberDirectoryState as PlacedMember, MemberLock as Lock, PeerHealth as OtherMember};
 
 #[derive(Clone, Copy, Debug)]
 pub struct MemberSeen<'a> {
@@ -35,7 +35,7 @@ pub enum ClusterSeen<'a> {
         /// All that answered agree on cluster id and leader, and none raised CORRUPT.
         agree: bool,
         own: OwnEntry,
-        others: &'a [OtherMember],
+        others: &'a [PeerHealth],
     },
 }
 
@@ -46,7 +46,7 @@ pub enum OwnEntry {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct OtherMember {
+pub struct PeerHealth {
     pub healthy: bool,
     pub learner: bool,
     /// It has a name, that is, it was started once.
@@ -64,7 +64,7 @@ pub enum MemberLock {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct MemberHost {
     pub etcd: MemberEtcd,
-    pub placed: PlacedMember,
+    pub placed: MemberDirectoryState,
     /// etcd would be started with exactly the members and `existing`.
     pub manifest_joins: bool,
     /// A fresh snapshot of the cluster lies on this node, verified.
@@ -82,7 +82,7 @@ pub enum MemberEtcd {
 
 /// The `member` directory that etcd starts from, told by the head of its WAL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum PlacedMember {
+pub enum MemberDirectoryState {
     Nothing,
     Of(EtcdMemberId),
     /// There is one, and whose it is cannot be read.

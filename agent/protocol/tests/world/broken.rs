@@ -1,5 +1,5 @@
 //! Deliberately broken variants: each bends what a node sees or does around the shipped `decide`, which knows nothing
-//! of them. Most are what an earlier version did.
+//! of them.
 
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
 //! Humans who decide by hand: each goes from node to node, collects journals, judges, and tells.
 
 use lifeboat_crds::journal::Record;
-use lifeboat_protocol::hand::{self, Judgement, ManualVerdict};
 use lifeboat_protocol::ledger::Ledger;
+use lifeboat_protocol::manual_decision::{self, JournalJudgement, ManualVerdict};
 
 use super::action::WorldAction;
 use super::broken::BrokenVariant;
@@ -26,8 +26,8 @@ fn resume() -> Option<ManualVerdict> {
     let ledger = attempts.iter().fold(Ledger { surrendered: true, ..Ledger::default() }, |ledger, record| {
         ledger.with(record, Default::default())
     });
-    match hand::judge(&[Some(ledger)]) {
-        Judgement::Tell(word) => Some(word),
+    match manual_decision::judge(&[Some(ledger)]) {
+        JournalJudgement::Tell(word) => Some(word),
         _ => None,
     }
 }
@@ -104,9 +104,11 @@ impl RestoreModel {
             // "If no node knows a decision, there is none."
             journals.iter_mut().flatten().for_each(|journal| journal.attempted = Default::default());
         }
-        hand.word = match hand::judge(journals) {
-            Judgement::Tell(word) => Some(word),
-            Judgement::Missing(_) | Judgement::NotSurrendered(_) | Judgement::Contradiction => None,
+        hand.word = match manual_decision::judge(journals) {
+            JournalJudgement::Tell(word) => Some(word),
+            JournalJudgement::Missing(_) | JournalJudgement::NotSurrendered(_) | JournalJudgement::Contradiction => {
+                None
+            }
         };
         hand.word.is_some()
     }

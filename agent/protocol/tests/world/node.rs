@@ -1,7 +1,7 @@
 //! One master.
 
-use lifeboat_protocol::hand::ManualVerdict;
 use lifeboat_protocol::ledger::Ledger;
+use lifeboat_protocol::manual_decision::ManualVerdict;
 use lifeboat_protocol::next::Effect;
 use lifeboat_protocol::observed::{
     ControlPlane, DatabaseLocks, EtcdState, FailedEffect, HostState, PlacedTree, PlacedTrees, StagingState,

@@ -5,7 +5,7 @@ use lifeboat_protocol::ledger::Ledger;
 use lifeboat_protocol::observed::{DecisionSeen, MemberMarks};
 use lifeboat_protocol::start;
 use lifeboat_protocol::start::{
-    OrderThere, PlanApproval, SealSeen, SealStep, SlotSeen, SlotState, StartSeen, StartStep,
+    PlanApproval, SealSeen, SealStep, SlotSeen, SlotState, StartSeen, StartStep, StoredOrderState,
 };
 
 use super::broken::BrokenVariant;
@@ -38,8 +38,8 @@ impl RestoreModel {
             id: &self.setting.order.restore_id,
             approved: &approved,
             order: match &found {
-                None => OrderThere::None,
-                Some(digest) => OrderThere::Authentic { digest, approved: &approved },
+                None => StoredOrderState::None,
+                Some(digest) => StoredOrderState::Authentic { digest, approved: &approved },
             },
             slots: &slots,
             already_ran: world.nodes[index].sealed.is_some(),

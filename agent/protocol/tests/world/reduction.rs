@@ -8,7 +8,7 @@
 use super::cluster::ModelWorld;
 use super::fault::ModelFault;
 use super::model::RestoreModel;
-use lifeboat_crds::journal::{Record, Source};
+use lifeboat_crds::journal::{DecisionSource, Record};
 use lifeboat_crds::mark::Claim;
 use lifeboat_protocol::next::Effect;
 use lifeboat_protocol::observed::StoreView;
@@ -45,7 +45,7 @@ impl RestoreModel {
                 Record::Attempted { verdict: _, reason: _ }
                 | Record::Surrendered
                 | Record::Resumed
-                | Record::Learned { verdict: _, from: Source::Hand },
+                | Record::Learned { verdict: _, from: DecisionSource::Hand },
             ) => false,
             NextStep::Record(_) => same,
             NextStep::Carry(effect) => match effect {

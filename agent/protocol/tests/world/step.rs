@@ -1,6 +1,6 @@
 //! What an executor does with what `decide` says: whole, half, failing, or with a write that errs.
 
-use lifeboat_crds::journal::{Record, Source};
+use lifeboat_crds::journal::{DecisionSource, Record};
 use lifeboat_crds::mark::{Reason, Verdict};
 use lifeboat_protocol::NextStep;
 use lifeboat_protocol::next::{DataSide, Effect, ExchangedTree};
@@ -92,7 +92,7 @@ impl RestoreModel {
         }
         world.nodes[index].refused = errs;
         if self.is(BrokenVariant::BelievesItsWrite) {
-            let learned = Record::Learned { verdict, from: Source::Store };
+            let learned = Record::Learned { verdict, from: DecisionSource::Store };
             let node = &mut world.nodes[index];
             node.ledger = node.ledger.with(&learned, Duration::ZERO).with(&Record::IntendObeyed, Duration::ZERO);
         }

@@ -10,10 +10,10 @@ use crate::cluster::request::keep_request;
 use crate::host_restores::HostRestoreError;
 use crate::host_restores::executor_files::ExecutorFiles;
 use crate::host_restores::launch::{ExecutorKind, launch_executor};
-use crate::host_restores::site::RestoreHost;
+use crate::host_restores::restore_host::RestoreHost;
 
 #[derive(Debug)]
-pub struct ExecutorProvisions<'a> {
+pub struct ExecutorInputs<'a> {
     /// What was asked for; nothing where only the object says it, whose agent keeps it later.
     pub request: Option<&'a EtcdRestoreSpec>,
     pub meeting: &'a [PortableFile],
@@ -23,12 +23,12 @@ pub struct ExecutorProvisions<'a> {
 
 /// Keeps the provisions and starts the executor, unless it runs. Safe to repeat, with newer provisions too.
 /// After an error nothing was stopped.
-pub async fn set_off(
+pub async fn start_executor(
     site: &RestoreHost,
     id: &RestoreId,
-    provisions: ExecutorProvisions<'_>,
+    provisions: ExecutorInputs<'_>,
 ) -> Result<(), HostRestoreError> {
-    let ExecutorProvisions { request, meeting, source, identity } = provisions;
+    let ExecutorInputs { request, meeting, source, identity } = provisions;
     if let Some(request) = request {
         keep_request(&site.restore(id), request)?;
     }

@@ -20,7 +20,7 @@ pub struct HostRestoreKeys {
 
 /// The key of an order in the making: one that every host with the installation's key finds by itself, or, on a host
 /// without one, any, which travels as the join code alone.
-pub fn draw_key(signer: Option<&SigningKey>, order: &Order) -> RestoreKey {
+pub fn new_restore_key(signer: Option<&SigningKey>, order: &Order) -> RestoreKey {
     match signer {
         Some(signer) => RestoreKey::of_installation(signer, &order.restore_id, &order.token),
         None => RestoreKey::new(rand::random()),

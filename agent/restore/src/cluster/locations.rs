@@ -13,7 +13,7 @@ use lifeboat_master::host::crashsafe::{self, FileWriteError};
 const LOCATIONS: &str = "locations";
 const FILE: &str = "location.yaml";
 
-pub fn kept_file(state_dir: &Path, name: &str) -> PathBuf {
+pub fn cached_location_path(state_dir: &Path, name: &str) -> PathBuf {
     state_dir.join(LOCATIONS).join(name).join(FILE)
 }
 
@@ -34,7 +34,7 @@ pub fn cache_locations(
     crashsafe::make_private_directory(&root)?;
     for (name, files) in locations {
         let Some(files) = files else { continue };
-        keep_one(state_dir, name, files)?;
+        cache_location(state_dir, name, files)?;
     }
     let names: BTreeSet<&str> = locations.iter().map(|(name, _)| name.as_str()).collect();
     let kept = std::fs::read_dir(&root).into_iter().flatten().flatten();
@@ -44,7 +44,7 @@ pub fn cache_locations(
     Ok(())
 }
 
-pub fn keep_one(state_dir: &Path, name: &str, files: &[PortableFile]) -> Result<(), FileWriteError> {
+pub fn cache_location(state_dir: &Path, name: &str, files: &[PortableFile]) -> Result<(), FileWriteError> {
     let place = state_dir.join(LOCATIONS).join(name);
     crashsafe::make_private_directory(&place)?;
     // The description last: it is found only with what belongs to it.

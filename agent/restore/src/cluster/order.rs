@@ -34,7 +34,7 @@ impl<'r> PlannedRequest<'r> {
         RestoreId::new(namespace, self.name(), self.restore.spec.attempt, &self.backup.sha256)
     }
 
-    pub fn meeting_place(&self) -> &'r str {
+    pub fn coordination_location(&self) -> &'r str {
         self.cluster.coordination_ref.as_ref().map_or(self.backup.location.as_str(), |named| named.name.as_str())
     }
 }

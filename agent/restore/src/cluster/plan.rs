@@ -13,13 +13,13 @@ use lifeboat_crds::restore::{
     ClusterRestore, EtcdRestoreStatus, Finding, ListedMember, PlannedMember, RestorePlan, SafetyBackup,
 };
 use lifeboat_crds::{EtcdRestore, EtcdRestoreSpec, NodeName};
-use lifeboat_decisions::TrackedMember;
-use lifeboat_decisions::restore::{PlanGrounds, Planner, compose_plan};
-use lifeboat_etcd::status::{ClusterMember, MemberStatus};
+use lifeboat_decisions::TrackedAgent;
+use lifeboat_decisions::restore::{PlanAuthor, PlanInput, compose_plan};
+use lifeboat_etcd::status::{Member, MemberStatus};
+use lifeboat_master::data_volume::layout::MemberAddress;
 use lifeboat_master::host::fingerprint::ConfigFingerprints;
 
 use super::findings::{InspectionFacts, RequestForm, plan_findings, plan_report};
-use crate::file::order::OrderMember;
 
 /// Namespace of a restore that no object asked for.
 pub const NAMESPACE: &str = "host";
@@ -28,7 +28,7 @@ pub const NAMESPACE: &str = "host";
 #[derive(Clone, Debug, Default)]
 pub struct HostAcknowledgements {
     /// Members of the cluster, where neither etcd nor the backup lists them right.
-    pub members: Vec<OrderMember>,
+    pub members: Vec<MemberAddress>,
     pub lost_quorum: bool,
     pub trusted: Option<String>,
     /// UID of the cluster whose backup this may be, where the data here does not tell its own.
@@ -77,12 +77,12 @@ pub fn plan_restore(
     }));
     findings.extend(data_findings(facts, &manifest.cluster, said));
     findings.extend(left_out(request, facts, &members));
-    let seen: Vec<TrackedMember> = members.iter().map(|member| tracked(&member.name, own)).collect();
-    let plan = compose_plan(&PlanGrounds {
+    let seen: Vec<TrackedAgent> = members.iter().map(|member| tracked(&member.name, own)).collect();
+    let plan = compose_plan(&PlanInput {
         request,
         report: &plan_report(manifest, location, (live, members), findings, now),
         members: &seen,
-        planner: Planner::Master { lost_quorum_acknowledged: said.lost_quorum },
+        planner: PlanAuthor::Master { lost_quorum_acknowledged: said.lost_quorum },
         now,
     });
     // Nobody tells those of the others; masters of one cluster run the same.
@@ -135,7 +135,7 @@ fn members_of(said: &HostAcknowledgements, live: Option<&MemberStatus>, manifest
         _ if !said.members.is_empty() => {
             said.members.iter().map(|member| listed(&member.name, &member.peer_urls, false)).collect()
         }
-        Some(status) => status.members.iter().map(ClusterMember::listed).collect(),
+        Some(status) => status.members.iter().map(Member::listed).collect(),
         None => {
             let members = manifest.cluster.members.iter();
             members.map(|member| listed(&member.name, &member.peer_urls, member.is_learner)).collect()
@@ -146,13 +146,13 @@ fn members_of(said: &HostAcknowledgements, live: Option<&MemberStatus>, manifest
 }
 
 /// A master as an agent would report it: this one; of the others the name is known.
-fn tracked(name: &str, own: &MemberFacts) -> TrackedMember {
+fn tracked(name: &str, own: &MemberFacts) -> TrackedAgent {
     let is_own = own.name.as_deref() == Some(name);
     let named = || MemberFacts { name: Some(name.to_owned()), ..MemberFacts::default() };
     let facts = if is_own { own.clone() } else { named() };
     let mut member = EtcdMember::new(name, EtcdMemberSpec {});
     member.status = Some(EtcdMemberStatus { facts, ..EtcdMemberStatus::default() });
-    TrackedMember { member, unchanged_for: Duration::ZERO }
+    TrackedAgent { member, unchanged_for: Duration::ZERO }
 }
 
 fn data_findings(facts: &HostPlanFacts, cluster: &ManifestCluster, said: &HostAcknowledgements) -> Vec<Finding> {

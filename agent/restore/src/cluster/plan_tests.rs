@@ -65,7 +65,7 @@ impl HostPlanScenario {
     }
 
     fn name_members(&mut self, members: &[(&str, &[&str])]) {
-        let member = |(name, urls): &(&str, &[&str])| OrderMember {
+        let member = |(name, urls): &(&str, &[&str])| MemberAddress {
             name: (*name).to_owned(),
             peer_urls: urls.iter().map(|&url| url.to_owned()).collect(),
         };
@@ -243,7 +243,7 @@ fn what_was_acknowledged_or_trusted_is_not_blocked() {
 /// Every master refuses such an order, and it would lie in the location and keep all others away.
 #[test]
 fn an_order_that_leaves_out_a_living_member_is_blocked_before_it_is_written() {
-    let living = |(id, name): (u64, &str)| ClusterMember {
+    let living = |(id, name): (u64, &str)| Member {
         id: EtcdMemberId(id),
         name: name.to_owned(),
         peer_urls: vec![format!("https://10.0.0.{id}:2380")],

@@ -8,7 +8,7 @@ use lifeboat_crds::restore::{ArchiveReference, ClusterRestore, RestoreSource, Re
 use lifeboat_crds::{EtcdRestoreSpec, ObjectName};
 use lifeboat_executor::RestoreDirectory;
 use lifeboat_master::host::crashsafe::{self, FileWriteError};
-use lifeboat_master::host::missing::if_there;
+use lifeboat_master::host::optional_file::none_if_missing;
 
 const FILE: &str = "request.json";
 /// More than the schema of EtcdMember takes is not read.
@@ -57,6 +57,6 @@ pub fn request_of_host(order: &Order, location: &str) -> EtcdRestoreSpec {
 
 /// The spec that was kept, as JSON; nothing where none was, or it is too large to be told.
 pub fn read_request(directory: &RestoreDirectory) -> io::Result<Option<String>> {
-    let text = if_there(std::fs::read_to_string(directory.root().join(FILE)))?;
+    let text = none_if_missing(std::fs::read_to_string(directory.root().join(FILE)))?;
     Ok(text.filter(|text| text.len() <= LARGEST))
 }

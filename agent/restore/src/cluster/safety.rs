@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use lifeboat_archives::archive::encryption::parse_recipients;
-use lifeboat_archives::location::ownership::{Ownership, OwnershipError};
+use lifeboat_archives::location::ownership::{OwnershipChecker, OwnershipError};
 use lifeboat_crds::location::{AccessMode, EtcdBackupLocationSpec};
 use lifeboat_etcd::error::{EtcdError, EtcdErrorClass};
 use lifeboat_etcd::snapshot::{SnapshotLimits, SnapshotRequest, open_snapshot};
@@ -14,7 +14,7 @@ use lifeboat_master::host::identity::read_or_mint_host_id;
 use lifeboat_storage::{ErrorClass, ObjectStore};
 use tokio_util::sync::CancellationToken;
 
-use crate::host_restores::site::RestoreHost;
+use crate::host_restores::restore_host::RestoreHost;
 
 /// For how long a store that does not say whose the archives are is asked again.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -39,7 +39,7 @@ pub async fn find_refusal_of_location(
         Err(error) => return Some(error.to_string()),
     };
     let cancel = CancellationToken::new();
-    let ownership = Ownership { store, cluster, me: &me, patience: PATIENCE, cancel: &cancel };
+    let ownership = OwnershipChecker { store, cluster, me: &me, patience: PATIENCE, cancel: &cancel };
     match ownership.check().await {
         // One that nobody owns is claimed by the backup itself.
         Ok(()) | Err(OwnershipError::Unclaimed { .. }) => None,

@@ -8,7 +8,7 @@ use lifeboat_crds::{NodeName, layout};
 use lifeboat_etcd::status::{MemberStatus, fetch_member};
 use lifeboat_executor::{JoinableOrder, NodeData, OrderLookup, SealOutcome, find_newest, has_unproven, seal_offered};
 use lifeboat_master::data_volume::identity::read_wal_head;
-use lifeboat_master::data_volume::layout::OwnMember;
+use lifeboat_master::data_volume::layout::MemberAddress;
 use lifeboat_master::host::discovery::restore_obstacle;
 use lifeboat_master::host::endpoint::{address_of, host_and_port};
 use lifeboat_protocol::start::SealRefusal;
@@ -16,20 +16,20 @@ use lifeboat_storage::{ErrorClass, ObjectKey, ObjectStore, probe_racing_creates}
 
 use super::code::JoinCode;
 use super::keys::HostRestoreKeys;
-use crate::file::peer_url::is_same_place;
+use crate::file::peer_url::is_same_host_and_port;
 use crate::file::waiting::is_rejoining;
 use crate::host_restores::HostRestoreError;
-use crate::host_restores::site::RestoreHost;
+use crate::host_restores::restore_host::RestoreHost;
 use crate::host_restores::under_way::refuse_while_something_waits;
 
 /// What keeps this master from taking part, whatever it is asked for: found out later, the API would be away already.
-pub fn refuse_unable(site: &RestoreHost) -> Result<(), HostRestoreError> {
+pub fn check_can_take_part(site: &RestoreHost) -> Result<(), HostRestoreError> {
     site.need_followed_manifests()?;
     restore_obstacle(site.node.discovery()).map_or(Ok(()), |words| Err(HostRestoreError::Refused(words)))
 }
 
 /// Nobody would find this master's etcd where the restore says that it is.
-pub fn refuse_moved(site: &RestoreHost, ordered: Option<&str>, serves: bool) -> Result<(), HostRestoreError> {
+pub fn check_peer_url(site: &RestoreHost, ordered: Option<&str>, serves: bool) -> Result<(), HostRestoreError> {
     // What etcd itself lists counts more than a manifest, which it reads at its first start only.
     let ordered = ordered.filter(|_| !serves);
     let moved = ordered.and_then(|url| find_moved(&site.place.own, &site.node.discovery().listen_peer_urls, url));
@@ -38,8 +38,8 @@ pub fn refuse_moved(site: &RestoreHost, ordered: Option<&str>, serves: bool) -> 
 
 /// Pure. One that listens everywhere, or at another address than it tells its peers, may be found at any; what a name
 /// leads to is not known here.
-fn find_moved(own: &OwnMember, listens: &[String], ordered: &str) -> Option<String> {
-    let is_listed = |url: &str| listens.iter().any(|listens| is_same_place(listens, url));
+fn find_moved(own: &MemberAddress, listens: &[String], ordered: &str) -> Option<String> {
+    let is_listed = |url: &str| listens.iter().any(|listens| is_same_host_and_port(listens, url));
     let is_address = |url: &str| {
         host_and_port(url).and_then(|(host, _)| address_of(host)).is_some_and(|address| !address.is_unspecified())
     };
@@ -60,7 +60,7 @@ fn find_moved(own: &OwnMember, listens: &[String], ordered: &str) -> Option<Stri
 /// The masters tell each other through the store how far they are, and decide by who creates an object first: one that
 /// takes no writes from this master would have all others wait for it, and one that lets two create the same would let
 /// each have its way.
-pub async fn refuse_useless_store(store: &dyn ObjectStore, own: &NodeName) -> Result<(), HostRestoreError> {
+pub async fn check_store_can_coordinate(store: &dyn ObjectStore, own: &NodeName) -> Result<(), HostRestoreError> {
     let failed = |error: &dyn std::fmt::Display| HostRestoreError::Failed(error.to_string());
     // Agents try the store by keys of their own.
     let key = ObjectKey::parse(format!("{}-start-{own}", layout::PROBE)).map_err(|error| failed(&error))?;
@@ -144,15 +144,15 @@ pub async fn find_order(
 
 /// After an error nothing was sealed.
 pub async fn seal_order(site: &RestoreHost, offer: &JoinableOrder) -> Result<SealOutcome, HostRestoreError> {
-    let live = look_at_etcd(site).await;
+    let live = fetch_serving_status(site).await;
     let members = &offer.order().members;
     if members.iter().any(|member| member.node_name == site.name)
         && !site.restore(&offer.order().restore_id).root().exists()
     {
         refuse_while_something_waits(&site.place)?;
-        refuse_unable(site)?;
+        check_can_take_part(site)?;
         let own = members.iter().find(|member| member.name == site.place.own.name);
-        refuse_moved(site, own.map(|member| member.peer_url.as_str()), live.is_some())?;
+        check_peer_url(site, own.map(|member| member.peer_url.as_str()), live.is_some())?;
     }
     let peers = live.map(|status| status.members.into_iter().flat_map(|member| member.peer_urls).collect());
     let volume = NodeData {
@@ -178,7 +178,7 @@ fn sealed(outcome: SealOutcome) -> Result<RestoreId, HostRestoreError> {
 }
 
 /// What this master's etcd says, where it serves what is to be kept.
-pub async fn look_at_etcd(site: &RestoreHost) -> Option<MemberStatus> {
+pub async fn fetch_serving_status(site: &RestoreHost) -> Option<MemberStatus> {
     if site.without_data {
         return None;
     }

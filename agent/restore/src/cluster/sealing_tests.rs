@@ -5,7 +5,7 @@ use lifeboat_storage::MemoryStore;
 use super::*;
 use crate::cluster::fixture;
 use crate::cluster::plan::tests::ordered_with;
-use crate::host_restores::site::tests::{host, site};
+use crate::host_restores::restore_host::tests::{host, site};
 
 /// What comes of joining a restore that has master-1 at this URL, on that master as `change` left its files below a
 /// root; kubeadm made it for 10.0.0.11.
@@ -54,7 +54,7 @@ async fn a_master_that_has_another_address_now_is_not_restored_at_the_old_one() 
 #[test]
 fn only_an_address_at_which_etcd_cannot_be_found_counts_as_moved() {
     let is_moved = |own: &str, listens: &[&str], ordered: &str| {
-        let own = OwnMember { name: "m1".into(), peer_urls: vec![own.into()] };
+        let own = MemberAddress { name: "m1".into(), peer_urls: vec![own.into()] };
         let listens: Vec<String> = listens.iter().map(|&url| url.to_owned()).collect();
         find_moved(&own, &listens, ordered).is_some()
     };

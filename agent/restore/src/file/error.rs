@@ -77,7 +77,7 @@ impl FileRestoreError {
     }
 
     /// Whether it lies with etcd's tool, which may have been killed: the same try may work, but not for ever.
-    pub const fn is_of_tool(&self) -> bool {
+    pub const fn is_tool_failure(&self) -> bool {
         matches!(self, Self::Tool(_) | Self::ReadBack(_))
     }
 

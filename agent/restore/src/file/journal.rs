@@ -14,7 +14,7 @@ use lifeboat_master::data_volume::layout::{EtcdDirectories, FileRestoreId, PRIVA
 use lifeboat_master::data_volume::member_run::{HOST, journal_of, kept_data};
 use lifeboat_master::data_volume::new_data::clear_staging;
 use lifeboat_master::host::crashsafe;
-use lifeboat_master::host::missing::if_there;
+use lifeboat_master::host::optional_file::none_if_missing;
 use lifeboat_protocol::Ledger;
 use rustix::fs::RenameFlags;
 
@@ -22,7 +22,7 @@ use super::released_journal::{is_released, read_released};
 
 pub(super) fn find_file_restores(place: &EtcdDirectories) -> Result<Vec<FileRestoreId>, DataVolumeError> {
     let directory = place.own_directory();
-    let entries = if_there(std::fs::read_dir(&directory)).map_err(DataVolumeError::disk("read", &directory))?;
+    let entries = none_if_missing(std::fs::read_dir(&directory)).map_err(DataVolumeError::disk("read", &directory))?;
     let names = entries.into_iter().flatten().flatten().filter_map(|entry| entry.file_name().into_string().ok());
     let mut ids: Vec<FileRestoreId> = names.filter_map(|name| FileRestoreId::parse(&name)).collect();
     ids.sort();
@@ -32,7 +32,7 @@ pub(super) fn find_file_restores(place: &EtcdDirectories) -> Result<Vec<FileRest
 pub(super) fn read_records(place: &EtcdDirectories, id: &FileRestoreId) -> Result<Vec<Record>, DataVolumeError> {
     let directory = place.restore(id);
     let path = if directory.journal().exists() { directory.journal() } else { directory.ended_journal() };
-    let bytes = if_there(std::fs::read(&path)).map_err(DataVolumeError::disk("read", &path))?;
+    let bytes = none_if_missing(std::fs::read(&path)).map_err(DataVolumeError::disk("read", &path))?;
     let Some(bytes) = bytes else { return Ok(Vec::new()) };
     if is_released(&bytes) {
         return read_released(&bytes, &path).map(|released| released.records(id));
@@ -54,7 +54,7 @@ pub(super) fn write_records(
     Ok(crashsafe::replace_file(&path, &journal_of(records).map_err(failed)?, PRIVATE)?)
 }
 
-pub(super) fn sum_records(records: &[Record]) -> Ledger {
+pub(super) fn ledger_of(records: &[Record]) -> Ledger {
     records.iter().fold(Ledger::default(), |ledger, record| ledger.with(record, Duration::ZERO))
 }
 
@@ -64,10 +64,12 @@ pub(super) fn ended(id: &FileRestoreId, outcome: Outcome) -> Record {
 
 /// The restore of this node that has begun an exchange and is not over: its old data has no name yet.
 /// When a journal cannot be read, nothing may be started.
-pub fn find_begun(place: &EtcdDirectories) -> Result<Option<(FileRestoreId, Vec<Record>)>, DataVolumeError> {
+pub fn find_unfinished_exchange(
+    place: &EtcdDirectories,
+) -> Result<Option<(FileRestoreId, Vec<Record>)>, DataVolumeError> {
     for id in find_file_restores(place)? {
         let records = read_records(place, &id)?;
-        let ledger = sum_records(&records);
+        let ledger = ledger_of(&records);
         let is_begun = match ledger.ended {
             None => ledger.inodes.is_some(),
             Some(Outcome::Committed) => place.restore(&id).staging().exists(),
@@ -81,14 +83,14 @@ pub fn find_begun(place: &EtcdDirectories) -> Result<Option<(FileRestoreId, Vec<
 }
 
 pub fn was_restored(place: &EtcdDirectories, id: &FileRestoreId) -> Result<bool, DataVolumeError> {
-    Ok(sum_records(&read_records(place, id)?).ended == Some(Outcome::Committed))
+    Ok(ledger_of(&read_records(place, id)?).ended == Some(Outcome::Committed))
 }
 
 /// Throws away what restores have staged that never came to an exchange, or took it back: nothing in there was ever in
 /// use. Journals of those that are over get their last name.
-pub fn forget_unused(place: &EtcdDirectories) -> Result<(), DataVolumeError> {
+pub fn remove_unused_staging(place: &EtcdDirectories) -> Result<(), DataVolumeError> {
     for id in find_file_restores(place)? {
-        let Ledger { inodes, ended, .. } = sum_records(&read_records(place, &id)?);
+        let Ledger { inodes, ended, .. } = ledger_of(&read_records(place, &id)?);
         let directory = place.restore(&id);
         if ended == Some(Outcome::Committed) {
             if directory.journal().exists() && !directory.staging().exists() {
@@ -110,7 +112,7 @@ pub fn forget_unused(place: &EtcdDirectories) -> Result<(), DataVolumeError> {
 }
 
 /// What restores have put aside on this node and is still there. Only people remove it.
-pub fn find_kept(place: &EtcdDirectories) -> Result<Vec<PathBuf>, DataVolumeError> {
+pub fn find_kept_data(place: &EtcdDirectories) -> Result<Vec<PathBuf>, DataVolumeError> {
     let directories = find_file_restores(place)?.into_iter().map(|id| place.restore(&id));
     let kept = directories.flat_map(|directory| {
         let own = [directory.old(), directory.old_rejoin()];

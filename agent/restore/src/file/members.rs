@@ -7,27 +7,27 @@
 use std::collections::BTreeSet;
 
 use lifeboat_crds::manifest::{Manifest, ManifestMember};
-use lifeboat_master::data_volume::layout::OwnMember;
+use lifeboat_master::data_volume::layout::MemberAddress;
 use lifeboat_master::host::endpoint::{address_of, host_and_port};
 use lifeboat_master::host::shell_words::shell_word;
 use lifeboat_snapshot::{Database, SnapshotMember};
 
-use super::order::{OrderError, OrderMember};
-use super::peer_url::{is_same_place, is_same_url, parse_peer_url};
+use super::order::OrderError;
+use super::peer_url::{is_same_host_and_port, is_same_url, parse_peer_url};
 
 const NAMELESS: &str = "NAME";
 
 /// The members of a cluster. One that the list does not name has an empty name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct MemberList {
-    pub voters: Vec<OrderMember>,
+pub struct StoredMembership {
+    pub voters: Vec<MemberAddress>,
     /// Those that are listed and have no vote: learners, and members that were removed long ago.
-    pub others: Vec<OrderMember>,
+    pub others: Vec<MemberAddress>,
     /// Whether it is known who votes; where not, all that are listed stand among the voters.
     pub is_sure: bool,
 }
 
-impl MemberList {
+impl StoredMembership {
     /// Reads the list of a database. Names and URLs are better known to the manifest of the archive that it was in,
     /// where there is one.
     pub fn read(database: &Database, manifest: Option<&Manifest>) -> Self {
@@ -49,8 +49,8 @@ impl MemberList {
     }
 }
 
-fn member_of_list(member: &SnapshotMember) -> OrderMember {
-    OrderMember { name: member.name.clone(), peer_urls: member.peer_urls.clone() }
+fn member_of_list(member: &SnapshotMember) -> MemberAddress {
+    MemberAddress { name: member.name.clone(), peer_urls: member.peer_urls.clone() }
 }
 
 fn member_of_manifest(member: &ManifestMember) -> SnapshotMember {
@@ -66,26 +66,27 @@ fn member_of_manifest(member: &ManifestMember) -> SnapshotMember {
 
 #[derive(Clone, Copy, Debug)]
 pub struct MemberSources<'m> {
-    pub file: &'m MemberList,
-    pub here: Option<&'m MemberList>,
+    pub file: &'m StoredMembership,
+    pub here: Option<&'m StoredMembership>,
     /// Those that people name; where they name any, they name all.
-    pub named: &'m [OrderMember],
+    pub named: &'m [MemberAddress],
     /// Names, or peer URLs, of members that are gone for good.
     pub lost: &'m [String],
-    pub own: &'m OwnMember,
+    pub own: &'m MemberAddress,
     /// Whether this node's etcd is configured to begin a cluster of one.
     pub begins_alone: bool,
 }
 
-pub fn choose_members(sources: &MemberSources<'_>) -> Result<Vec<OrderMember>, OrderError> {
+pub fn choose_members(sources: &MemberSources<'_>) -> Result<Vec<MemberAddress>, OrderError> {
     let MemberSources { file, here, named, lost, own: _, begins_alone: _ } = sources;
-    let is_lost = |member: &OrderMember| {
+    let is_lost = |member: &MemberAddress| {
         let is_meant =
             |word: &String| member.name == *word || member.peer_urls.iter().any(|url| is_same_url(url, word));
         lost.iter().filter(|word| !word.is_empty()).any(is_meant)
     };
-    let there =
-        |list: &[OrderMember]| -> Vec<OrderMember> { list.iter().filter(|member| !is_lost(member)).cloned().collect() };
+    let there = |list: &[MemberAddress]| -> Vec<MemberAddress> {
+        list.iter().filter(|member| !is_lost(member)).cloned().collect()
+    };
     let here = here.filter(|list| list.is_sure).map(|list| there(&list.voters)).filter(|list| !list.is_empty());
     let mut members = if named.is_empty() {
         members_of_file(sources, there(&file.voters), &there(&file.others), here.as_deref())?
@@ -106,11 +107,11 @@ pub fn choose_members(sources: &MemberSources<'_>) -> Result<Vec<OrderMember>, O
 
 fn members_of_file(
     sources: &MemberSources<'_>,
-    mut voters: Vec<OrderMember>,
-    others: &[OrderMember],
-    here: Option<&[OrderMember]>,
-) -> Result<Vec<OrderMember>, OrderError> {
-    let own = OrderMember { name: sources.own.name.clone(), peer_urls: sources.own.peer_urls.clone() };
+    mut voters: Vec<MemberAddress>,
+    others: &[MemberAddress],
+    here: Option<&[MemberAddress]>,
+) -> Result<Vec<MemberAddress>, OrderError> {
+    let own = sources.own.clone();
     let known = here.unwrap_or_default();
     for nameless in voters.iter_mut().filter(|member| member.name.is_empty()) {
         let named = known.iter().chain([&own]).find(|known| !known.name.is_empty() && is_same_machine(known, nameless));
@@ -129,7 +130,7 @@ fn members_of_file(
     if !strangers.is_empty() {
         doubts.push(format!("{strangers}: in its list without a vote, so removed long ago, or still joining"));
     }
-    let is_known = |one: &[OrderMember], other: &[OrderMember]| {
+    let is_known = |one: &[MemberAddress], other: &[MemberAddress]| {
         one.iter().all(|member| other.iter().any(|other| is_same_member(member, other)))
     };
     if let Some(here) = here.filter(|here| !is_known(here, &voters) || !is_known(&voters, here)) {
@@ -145,7 +146,7 @@ fn members_of_file(
     }
     let more = voters.iter().filter(|voter| !known.iter().any(|known| is_same_machine(known, voter)));
     // Names may be known to one side only, newer URLs to the other.
-    let mut all: Vec<OrderMember> = known.iter().chain(more).cloned().collect();
+    let mut all: Vec<MemberAddress> = known.iter().chain(more).cloned().collect();
     for nameless in all.iter_mut().filter(|member| member.name.is_empty()) {
         let named = voters.iter().find(|voter| is_same_machine(voter, nameless));
         nameless.name = named.map(|named| named.name.clone()).unwrap_or_default();
@@ -155,13 +156,13 @@ fn members_of_file(
 }
 
 /// The same machine, whatever was changed about it: it has the name or an address.
-fn is_same_machine(one: &OrderMember, other: &OrderMember) -> bool {
-    let has = |url: &String| other.peer_urls.iter().any(|other| is_same_place(url, other));
+fn is_same_machine(one: &MemberAddress, other: &MemberAddress) -> bool {
+    let has = |url: &String| other.peer_urls.iter().any(|other| is_same_host_and_port(url, other));
     (!one.name.is_empty() && one.name == other.name) || one.peer_urls.iter().any(has)
 }
 
 /// The same member: nothing about it was changed.
-fn is_same_member(one: &OrderMember, other: &OrderMember) -> bool {
+fn is_same_member(one: &MemberAddress, other: &MemberAddress) -> bool {
     (one.name == other.name || one.name.is_empty() || other.name.is_empty())
         && are_same_urls(&one.peer_urls, &other.peer_urls)
 }
@@ -172,7 +173,7 @@ pub fn are_same_urls(one: &[String], other: &[String]) -> bool {
     within(one, other) && within(other, one)
 }
 
-fn is_on_loopback(member: &OrderMember) -> bool {
+fn is_on_loopback(member: &MemberAddress) -> bool {
     let is_loopback = |url: &String| {
         let host = host_and_port(url).map(|(host, _)| host);
         host.is_some_and(|host| host == "localhost" || address_of(host).is_some_and(|address| address.is_loopback()))
@@ -180,22 +181,22 @@ fn is_on_loopback(member: &OrderMember) -> bool {
     !member.peer_urls.is_empty() && member.peer_urls.iter().all(is_loopback)
 }
 
-fn label(member: &OrderMember) -> String {
+fn label(member: &MemberAddress) -> String {
     if member.name.is_empty() { member.peer_urls.join(",") } else { member.name.clone() }
 }
 
-fn labels<'m>(members: impl Iterator<Item = &'m OrderMember>) -> String {
+fn labels<'m>(members: impl Iterator<Item = &'m MemberAddress>) -> String {
     members.map(label).collect::<Vec<_>>().join(", ")
 }
 
-fn pair(member: &OrderMember) -> String {
+fn pair(member: &MemberAddress) -> String {
     let name = if member.name.is_empty() { NAMELESS } else { &member.name };
     format!("{name}={}", member.peer_urls.join(","))
 }
 
 /// Members as `--initial-cluster` takes them (etcd's client/pkg/types/urlsmap.go, server/config/config.go), or why it
 /// does not.
-fn as_etcd_takes_them(mut members: Vec<OrderMember>) -> Result<Vec<OrderMember>, OrderError> {
+fn as_etcd_takes_them(mut members: Vec<MemberAddress>) -> Result<Vec<MemberAddress>, OrderError> {
     let refused = |words: String| Err(OrderError::RefusedByEtcd(words));
     for member in &mut members {
         if member.name.is_empty() || member.name.contains(['=', ',']) || member.peer_urls.is_empty() {

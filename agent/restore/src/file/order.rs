@@ -13,7 +13,7 @@ use super::members::{MemberSources, are_same_urls, choose_members};
 
 pub use lifeboat_crds::order::BUMP;
 use lifeboat_etcd::status::{EtcdClusterId, EtcdMemberId};
-use lifeboat_master::data_volume::layout::OwnMember;
+use lifeboat_master::data_volume::layout::MemberAddress;
 use lifeboat_master::host::tools::EtcdMinorVersion;
 
 const FIRST_REVISION: i64 = 1;
@@ -32,7 +32,7 @@ pub struct FileOrder {
     /// First revision of the new cluster; the same on all, whatever the snapshot's revision is.
     pub bump_to: i64,
     /// Members of the new cluster, by name.
-    pub members: Vec<OrderMember>,
+    pub members: Vec<MemberAddress>,
     /// When it was minted.
     #[schemars(with = "String")]
     pub minted: Timestamp,
@@ -56,16 +56,6 @@ pub struct OrderSnapshot {
     pub etcd: Option<EtcdMinorVersion>,
     /// Alarms in it; they come back to life with the restore.
     pub alarms: u64,
-}
-
-/// A member of the new cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct OrderMember {
-    /// etcd's `--name`.
-    pub name: String,
-    /// etcd's `--initial-advertise-peer-urls`.
-    pub peer_urls: Vec<String>,
 }
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -124,7 +114,7 @@ pub struct FileOrderInput<'m> {
 }
 
 /// Mints the order; only the first member by name does, so that two masters cannot mint two.
-pub fn mint_order(minting: &FileOrderInput<'_>) -> Result<FileOrder, OrderError> {
+pub fn create_order(minting: &FileOrderInput<'_>) -> Result<FileOrder, OrderError> {
     let FileOrderInput { sha256, size, database, sources, highest_seen, token, now } = minting;
     if database.revision <= FIRST_REVISION {
         return Err(OrderError::Empty);
@@ -158,11 +148,11 @@ pub fn minor_of(database: &Database) -> Option<EtcdMinorVersion> {
     database.cluster_version.as_deref().and_then(EtcdMinorVersion::of_version).max(storage)
 }
 
-fn check_own(members: &[OrderMember], own: &OwnMember) -> Result<(), OrderError> {
+fn check_own(members: &[MemberAddress], own: &MemberAddress) -> Result<(), OrderError> {
     if members.is_empty() {
         return Err(OrderError::NoMembers);
     }
-    let is_own = |member: &OrderMember| member.name == own.name && are_same_urls(&member.peer_urls, &own.peer_urls);
+    let is_own = |member: &MemberAddress| member.name == own.name && are_same_urls(&member.peer_urls, &own.peer_urls);
     if members.iter().any(is_own) {
         return Ok(());
     }
@@ -184,7 +174,7 @@ fn sorted(urls: &[String]) -> Vec<String> {
 }
 
 impl FileOrder {
-    pub fn check(&self, own: &OwnMember, sha256: &[u8; 32]) -> Result<(), OrderError> {
+    pub fn check(&self, own: &MemberAddress, sha256: &[u8; 32]) -> Result<(), OrderError> {
         check_own(&self.members, own)?;
         let found = hex::encode(sha256);
         if found != self.snapshot.sha256 {

@@ -8,7 +8,7 @@ use lifeboat_crds::member::LastRestore;
 use lifeboat_crds::{Time, whole_seconds};
 use lifeboat_master::data_volume::layout::{FileRestoreId, result_in};
 use lifeboat_master::host::crashsafe::{self, FileWriteError};
-use lifeboat_master::host::missing::read_json;
+use lifeboat_master::host::optional_file::read_json;
 use serde::{Deserialize, Serialize};
 
 /// Mode of the file: no secret is in it.

@@ -22,11 +22,11 @@ pub fn parse_peer_url(text: &str) -> Result<String, String> {
 
 /// Whether two are the same to etcd, however they are written.
 pub fn is_same_url(one: &str, other: &str) -> bool {
-    scheme_of(one).eq_ignore_ascii_case(scheme_of(other)) && is_same_place(one, other)
+    scheme_of(one).eq_ignore_ascii_case(scheme_of(other)) && is_same_host_and_port(one, other)
 }
 
 /// Whether two lead to the same host and port, by whatever scheme: peers that took up TLS are who they were.
-pub fn is_same_place(one: &str, other: &str) -> bool {
+pub fn is_same_host_and_port(one: &str, other: &str) -> bool {
     place_of(one) == place_of(other)
 }
 
@@ -75,9 +75,12 @@ mod tests {
     fn one_place_has_many_spellings() {
         assert!(is_same_url("https://Master-0:2380/", "HTTPS://master-0:2380"));
         assert!(is_same_url("https://[fd00:0:0::1]:2380", "https://[FD00::1]:2380"));
-        assert!(!is_same_url("http://a:2380", "https://a:2380") && is_same_place("http://a:2380", "https://a:2380"));
         assert!(
-            !is_same_place("https://a:2380", "https://a:2381") && !is_same_place("https://a:2380", "https://b:2380")
+            !is_same_url("http://a:2380", "https://a:2380") && is_same_host_and_port("http://a:2380", "https://a:2380")
+        );
+        assert!(
+            !is_same_host_and_port("https://a:2380", "https://a:2381")
+                && !is_same_host_and_port("https://a:2380", "https://b:2380")
         );
     }
 }

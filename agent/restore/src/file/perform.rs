@@ -10,17 +10,17 @@ use lifeboat_crds::journal::{Inodes, Record};
 use lifeboat_crds::mark::Outcome;
 use lifeboat_etcd::status::EtcdClusterId;
 use lifeboat_master::data_volume::command_result::{CommandOutcome, CommandResult};
-use lifeboat_master::data_volume::directories::check_places;
+use lifeboat_master::data_volume::directories::check_exchangeable;
 use lifeboat_master::data_volume::error::DataVolumeError;
+use lifeboat_master::data_volume::exclusive_access::{DatabaseLock, check_no_open_files, lock_node};
 use lifeboat_master::data_volume::identity::read_wal_head;
 use lifeboat_master::data_volume::layout::{EtcdDirectories, FileRestoreId, PRIVATE, StagingArea};
 use lifeboat_master::data_volume::member_run::open_runs;
 use lifeboat_master::data_volume::new_data::{name_old_data, remove_stand_ins};
 use lifeboat_master::data_volume::released_run::{adopt_released_run, released_wal};
-use lifeboat_master::data_volume::standstill::{DatabaseLock, check_no_open_files, lock_node};
 use lifeboat_master::host::crash_point::{CrashPoint, crash_point};
 use lifeboat_master::host::crashsafe::{self, sync_directory};
-use lifeboat_master::host::missing::if_there;
+use lifeboat_master::host::optional_file::none_if_missing;
 use lifeboat_master::host::tools::find_restore_tool;
 use lifeboat_protocol::Ledger;
 use lifeboat_protocol::file::{
@@ -29,7 +29,7 @@ use lifeboat_protocol::file::{
 use lifeboat_protocol::next::DataSide;
 
 use super::error::FileRestoreError;
-use super::journal::{ended, find_begun, forget_unused, sum_records, was_restored, write_records};
+use super::journal::{ended, find_unfinished_exchange, ledger_of, remove_unused_staging, was_restored, write_records};
 use super::order::{FileOrder, FileOrderDocument, short_code};
 use super::outcome::{FileRestorePhase, FileRestoreResult};
 use super::proof::{ProvenSnapshot, prove_snapshot};
@@ -60,7 +60,7 @@ pub enum FileRestoreOutcome {
 }
 
 pub fn read_order(path: &Path) -> Result<FileOrder, FileRestoreError> {
-    let bytes = if_there(std::fs::read(path)).map_err(FileRestoreError::disk("read", path))?;
+    let bytes = none_if_missing(std::fs::read(path)).map_err(FileRestoreError::disk("read", path))?;
     let bytes = bytes.ok_or_else(|| FileRestoreError::NoOrder(path.with_extension("")))?;
     let bad = |source| FileRestoreError::BadOrder { path: path.to_owned(), source };
     Ok(FileOrderDocument::from_bytes(&bytes).map_err(bad)?.payload)
@@ -86,7 +86,7 @@ pub struct FollowedRestore {
 impl FollowedRestore {
     /// When a journal cannot be read, nothing may be started.
     pub fn read(place: &EtcdDirectories) -> Result<Self, DataVolumeError> {
-        let (id, records) = find_begun(place)?.unzip();
+        let (id, records) = find_unfinished_exchange(place)?.unzip();
         let order = read_order(&id.as_ref().map_or_else(|| place.order(), |id| place.restore(id).order()));
         Ok(Self { id, records: records.unwrap_or_default(), order })
     }
@@ -107,13 +107,13 @@ fn read_volume(
 }
 
 fn exists(path: &Path) -> Result<bool, FileRestoreError> {
-    Ok(if_there(path.symlink_metadata()).map_err(FileRestoreError::disk("looked at", path))?.is_some())
+    Ok(none_if_missing(path.symlink_metadata()).map_err(FileRestoreError::disk("looked at", path))?.is_some())
 }
 
 /// When something cannot be read, nothing may be started.
 pub fn read_pending(place: &EtcdDirectories) -> Result<PendingRestore, FileRestoreError> {
     let FollowedRestore { id: _, records, order } = FollowedRestore::read(place)?;
-    Ok(pending_restore(&read_volume(place, sum_records(&records), order.as_ref().ok())?))
+    Ok(pending_restore(&read_volume(place, ledger_of(&records), order.as_ref().ok())?))
 }
 
 pub fn perform_restore(
@@ -230,7 +230,7 @@ impl<'r> FileRestoreRun<'r> {
     }
 
     fn look(&self) -> Result<FileSeen, FileRestoreError> {
-        let journal = sum_records(&self.records);
+        let journal = ledger_of(&self.records);
         let volume = read_volume(self.job.place, journal, Some(&self.order))?;
         let DataLayout { placed, cluster: _, staging, inodes } = self.trees.look(journal.inodes)?;
         let (is_locked, is_refused) = (self.is_locked, self.refused.is_some());
@@ -257,7 +257,7 @@ impl<'r> FileRestoreRun<'r> {
         }
         say(&format!("restoring {} by order {}", file.display(), short_code(digest)));
         self.result(FileRestorePhase::Staging, "the file is being proven and unpacked").write(&place.result())?;
-        check_places(place)?;
+        check_exchangeable(place)?;
         let proven = match proven {
             Some(proven) => proven.clone(),
             None => prove_snapshot(&file, stop, |_| Ok(()))?,
@@ -326,7 +326,7 @@ impl<'r> FileRestoreRun<'r> {
 
 /// Room that could not be made changes nothing about how a restore went.
 fn forget_staging(place: &EtcdDirectories) {
-    if let Err(error) = forget_unused(place) {
+    if let Err(error) = remove_unused_staging(place) {
         tracing::warn!(%error, "what a restore had staged is still there");
     }
 }

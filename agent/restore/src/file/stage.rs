@@ -13,7 +13,7 @@ use lifeboat_etcd::status::{EtcdClusterId, EtcdMemberId};
 use lifeboat_master::data_volume::identity::read_wal_head;
 use lifeboat_master::data_volume::layout::{EtcdDirectories, StagingArea};
 use lifeboat_master::data_volume::new_data::{DataOwner, check_space, clear_staging};
-use lifeboat_master::host::child::with_parent;
+use lifeboat_master::host::child::child_command;
 use lifeboat_master::host::crash_point::{CrashPoint, crash_point};
 use lifeboat_master::host::crashsafe::{self, sync_directory};
 use lifeboat_snapshot::ContentHash;
@@ -44,7 +44,7 @@ pub struct StagingJob<'s> {
 pub fn stage_data(staging: &StagingJob<'_>, say: &mut dyn FnMut(&str)) -> Result<(), FileRestoreError> {
     for _ in 1..TOOL_TRIES {
         match try_staging(staging, say) {
-            Err(error) if error.is_of_tool() => say(&format!("{error}: once more")),
+            Err(error) if error.is_tool_failure() => say(&format!("{error}: once more")),
             staged => return staged,
         }
     }
@@ -85,7 +85,7 @@ fn try_staging(staging: &StagingJob<'_>, say: &mut dyn FnMut(&str)) -> Result<()
 
 fn run_tool(staging: &StagingJob<'_>, owner: DataOwner, say: &mut dyn FnMut(&str)) -> Result<(), FileRestoreError> {
     let StagingJob { place, directory, file, proven, order, tool, stop } = staging;
-    let mut command = with_parent(tool.as_os_str());
+    let mut command = child_command(tool.as_os_str());
     command
         // What the file holds was proven, and what the tool makes of it is proven afterwards.
         .args(["snapshot", "restore", "--skip-hash-check"])

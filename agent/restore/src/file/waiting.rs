@@ -9,7 +9,7 @@ use super::error::FileRestoreError;
 use super::perform::read_pending;
 
 /// A restore by file, or a re-initialisation, that is not over on this volume, in words.
-pub fn find_waiting(place: &EtcdDirectories) -> Result<Option<String>, FileRestoreError> {
+pub fn find_pending_operation(place: &EtcdDirectories) -> Result<Option<String>, FileRestoreError> {
     if is_rejoining(place) {
         return Ok(Some(
             "the member of this master is being re-initialised: wait until that is over (`lifeboat etcd status`). \

@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 use futures::future::join_all;
 use lifeboat_archives::archives::file::{LocationFile, StoreKeyArguments};
 use lifeboat_archives::keyring::Keyring;
-use lifeboat_crds::journal::Source;
+use lifeboat_crds::journal::DecisionSource;
 use lifeboat_crds::order::{EtcdClusterId, Order};
 use lifeboat_etcd::peer::fetch_peer_cluster;
 use lifeboat_executor::{OrderProof, PublishedOrder, PublishedOrders, RestoreDirectory, find_restores, read_journal};
@@ -22,12 +22,12 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::cluster::keys::HostRestoreKeys;
 use crate::cluster::locations::cached_locations;
-use crate::cluster::sealing::look_at_etcd;
+use crate::cluster::sealing::fetch_serving_status;
 use crate::file::waiting::is_rejoining;
 use crate::host_restores::HostRestoreError;
 use crate::host_restores::launch::is_running;
 use crate::host_restores::local_status::newest_first;
-use crate::host_restores::site::RestoreHost;
+use crate::host_restores::restore_host::RestoreHost;
 use crate::host_restores::under_way::refuse_while_something_waits;
 
 const ASK_AGAIN: Duration = Duration::from_secs(1);
@@ -91,7 +91,7 @@ impl KnownStores {
 }
 
 /// Who else decides what runs here, in words; then the guard has no say.
-pub fn who_is_at_work(site: &RestoreHost) -> Result<Option<String>, HostRestoreError> {
+pub fn find_active_operation(site: &RestoreHost) -> Result<Option<String>, HostRestoreError> {
     if is_rejoining(&site.place) {
         return Ok(Some("a re-initialisation of this member".to_owned()));
     }
@@ -166,7 +166,7 @@ pub async fn gather_evidence(
     let peers = ask_peers(site, directory).await;
     // Hearsay stops no member that has a leader beside others of its cluster: one master gone astray must not take all
     // the rest down.
-    let serves = peers.iter().any(|peer| Some(*peer) == own_cluster) && look_at_etcd(site).await.is_some();
+    let serves = peers.iter().any(|peer| Some(*peer) == own_cluster) && fetch_serving_status(site).await.is_some();
     let ended_by_hand = serves || is_overruled(&overruled, own_cluster) || has_ended_by_hand(site)?;
     let silent = GuardSeen { orders: OrdersSeen::Silent(STORE_PATIENCE), peers: &peers, ended_by_hand, ..seen };
     Ok(GuardEvidence { guard: decide_guard(&silent), because: None, cluster: own_cluster, is_told: !peers.is_empty() })
@@ -195,7 +195,7 @@ fn is_overruled(overruled: &GuardOverrule, own: Option<EtcdClusterId>) -> bool {
 fn has_ended_by_hand(site: &RestoreHost) -> Result<bool, HostRestoreError> {
     let Some((_, directory)) = newest_first(&site.lifeboat())?.into_iter().next() else { return Ok(false) };
     Ok(match read_journal(&directory.journal())? {
-        Some(Ok(journal)) => matches!(Ledger::from(&journal).learned, Some((_, Source::Hand))),
+        Some(Ok(journal)) => matches!(Ledger::from(&journal).learned, Some((_, DecisionSource::Hand))),
         Some(Err(_)) | None => false,
     })
 }

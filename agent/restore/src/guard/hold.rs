@@ -12,7 +12,7 @@ use lifeboat_master::host::guard_directory::{GuardDirectory, GuardHold};
 use lifeboat_protocol::next::EtcdClients;
 
 use crate::host_restores::HostRestoreError;
-use crate::host_restores::site::RestoreHost;
+use crate::host_restores::restore_host::RestoreHost;
 
 /// etcd ends within a second or two; an API server that drains its connections is not waited for.
 const ENDS_WITHIN: Duration = Duration::from_secs(10);
@@ -53,7 +53,7 @@ pub fn hold_control_plane(
 
 /// Has the kubelet start etcd's pod and no other, for its supervisor: that one has the member join the others before it
 /// starts any etcd.
-pub fn give_back_supervisor(site: &RestoreHost, guard: &GuardDirectory) -> Result<(), HostRestoreError> {
+pub fn return_etcd_manifest(site: &RestoreHost, guard: &GuardDirectory) -> Result<(), HostRestoreError> {
     let pods = pods(site, guard);
     if pods.followed()?.etcd {
         return Ok(());
@@ -62,9 +62,9 @@ pub fn give_back_supervisor(site: &RestoreHost, guard: &GuardDirectory) -> Resul
 }
 
 /// After an error it is still held, or part of it.
-pub fn give_back(site: &RestoreHost, guard: &GuardDirectory) -> Result<ManifestReturn, HostRestoreError> {
+pub fn return_manifests(site: &RestoreHost, guard: &GuardDirectory) -> Result<ManifestReturn, HostRestoreError> {
     let pods = pods(site, guard);
-    let is_back = !pods.is_saved() || pods.give_back()?;
+    let is_back = !pods.is_saved() || pods.return_manifests()?;
     pods.forget()?;
     guard.forget_held()?;
     Ok(if is_back { ManifestReturn::All } else { ManifestReturn::SetUpAnew })

@@ -11,13 +11,13 @@ use lifeboat_protocol::guard::{GuardVerdict, HoldReason};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::evidence::{GuardEvidence, KnownStores, gather_evidence, who_is_at_work};
-use super::hold::{ManifestReturn, give_back, give_back_supervisor, hold_control_plane};
-use crate::cluster::sealing::look_at_etcd;
+use super::evidence::{GuardEvidence, KnownStores, find_active_operation, gather_evidence};
+use super::hold::{ManifestReturn, hold_control_plane, return_etcd_manifest, return_manifests};
+use crate::cluster::sealing::fetch_serving_status;
 use crate::file::waiting::is_rejoining;
 use crate::host_restores::HostRestoreError;
 use crate::host_restores::launch::notify_ready;
-use crate::host_restores::site::{RestoreHost, find_site};
+use crate::host_restores::restore_host::{RestoreHost, discover_restore_host};
 
 const EVERY: Duration = Duration::from_secs(60);
 /// The same, where somebody waits for what the next one brings: a master that is held, or where others are at work.
@@ -92,7 +92,7 @@ impl GuardWatch {
     pub async fn look(&mut self) -> Result<GuardState, HostRestoreError> {
         let Some(wanted) = self.directory.wanted()? else { return Ok(GuardState::Unwanted) };
         let held = self.directory.held()?;
-        let found = find_site(self.given.clone()).await;
+        let found = discover_restore_host(self.given.clone()).await;
         let site = match found.and_then(|site| site.need_static_pods().map(|()| site)) {
             Ok(site) => site,
             Err(error) if error.exit_code() == 4 => {
@@ -101,22 +101,22 @@ impl GuardWatch {
             }
             Err(error) => return Err(error),
         };
-        if held.is_some() && site.node.is_obeyed() && is_rejoining(&site.place) {
-            give_back_supervisor(&site, &self.directory)?;
+        if held.is_some() && site.node.reads_control_files() && is_rejoining(&site.place) {
+            return_etcd_manifest(&site, &self.directory)?;
         }
-        if let Some(who) = who_is_at_work(&site)? {
+        if let Some(who) = find_active_operation(&site)? {
             tracing::debug!(who, "decides what runs here");
             return Ok(GuardState::Theirs);
         }
         let found = gather_evidence(&site, &self.directory, &mut self.stores, &wanted.cluster).await?;
-        if who_is_at_work(&site)?.is_some() {
+        if find_active_operation(&site)?.is_some() {
             return Ok(GuardState::Theirs);
         }
         self.trouble.clear();
         match found.guard {
             GuardVerdict::Hold(reason) => self.hold(site, held, &found, reason).await,
             GuardVerdict::Start => match held {
-                Some(held) => self.give_back(site, &held, &found).await,
+                Some(held) => self.return_manifests(site, &held, &found).await,
                 None => self.stay(&site, &wanted).await,
             },
         }
@@ -142,7 +142,7 @@ impl GuardWatch {
         Ok(GuardState::Held)
     }
 
-    async fn give_back(
+    async fn return_manifests(
         &self,
         site: RestoreHost,
         held: &GuardHold,
@@ -154,7 +154,7 @@ impl GuardWatch {
             return Ok(GuardState::Held);
         }
         let directory = self.directory.clone();
-        match blocking(move || give_back(&site, &directory)).await? {
+        match blocking(move || return_manifests(&site, &directory)).await? {
             ManifestReturn::All => tracing::info!(since = %held.since, "etcd and API server are no longer held"),
             ManifestReturn::SetUpAnew => tracing::info!("this master was set up anew; nothing is held any more"),
         }
@@ -166,7 +166,7 @@ impl GuardWatch {
         if wanted.by == GuardRequester::Nobody {
             return Ok(GuardState::Unwanted);
         }
-        let Some(status) = look_at_etcd(site).await else { return Ok(GuardState::Free) };
+        let Some(status) = fetch_serving_status(site).await else { return Ok(GuardState::Free) };
         let others = status.members.into_iter().filter(|member| member.id != status.member_id);
         let peers: Vec<String> = others.flat_map(|member| member.peer_urls).collect();
         self.directory.note_peers(&peers)?;

@@ -13,10 +13,10 @@ use zeroize::Zeroizing;
 
 use super::*;
 use crate::cluster::fixture::{MasterWithOrder, seal};
-use crate::cluster::keys::{HostRestoreKeys, draw_key};
-use crate::cluster::locations::keep_one;
+use crate::cluster::keys::{HostRestoreKeys, new_restore_key};
+use crate::cluster::locations::cache_location;
 use crate::cluster::plan;
-use crate::host_restores::site::tests::{given, host};
+use crate::host_restores::restore_host::tests::{given, host};
 
 const OLD: u8 = 9;
 
@@ -43,7 +43,7 @@ impl GuardedMaster {
         let (state, shelf) = (root.path().join("state"), root.path().join("shelf"));
         std::fs::create_dir(&shelf).unwrap();
         let location = format!("spec: {{directory: {{mount: nfs, path: {}}}}}", shelf.display());
-        keep_one(&state, "nfs", &[("location.yaml", Zeroizing::new(location))]).unwrap();
+        cache_location(&state, "nfs", &[("location.yaml", Zeroizing::new(location))]).unwrap();
         KeyDirectory::below(&state).keep(&author()).unwrap();
         let guard = GuardDirectory::below(&state);
         guard.want(&GuardRequest { cluster: "uid".to_owned(), by: GuardRequester::Hand }).unwrap();
@@ -78,7 +78,7 @@ impl GuardedMaster {
         let keys = HostRestoreKeys { lifeboat: home.clone(), entered: None, signer: Some(author()) };
         let mut known = lifeboat_crds::signing::KnownKeys::default();
         known.insert(author().public());
-        let draft = OrderDraft { key: draw_key(Some(&author()), &order), order };
+        let draft = OrderDraft { key: new_restore_key(Some(&author()), &order), order };
         let started = start_restore(&home, &self.store, &draft, signer, (&known, &keys)).await.unwrap();
         let code = crate::cluster::code::JoinCode { key: started.key, digest: started.digest };
         let keys = HostRestoreKeys { entered: Some(code), ..keys };

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use http::{Request, StatusCode};
 use kube::{Client, Config};
-use lifeboat_master::data_volume::standstill::find_answering;
+use lifeboat_master::data_volume::exclusive_access::find_listening_address;
 
 /// One that is starting may hold an answer back; all that time is outage.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(1);
@@ -15,7 +15,7 @@ pub async fn wait_ready(address: SocketAddr, patience: Duration) -> bool {
     let begun = Instant::now();
     let Some(client) = client_of(address) else { return false };
     // Not before it listens: every call that finds nobody would be logged as an error.
-    while find_answering(&[address]).is_none() || !is_ready(&client).await {
+    while find_listening_address(&[address]).is_none() || !is_ready(&client).await {
         if begun.elapsed() > patience {
             return false;
         }

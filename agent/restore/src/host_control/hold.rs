@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use lifeboat_master::control_plane::services::UNITS;
 use lifeboat_master::data_volume::error::DataVolumeError;
 use lifeboat_master::host::crashsafe::{self, sync_directory, sync_parent};
-use lifeboat_master::host::missing::if_there;
+use lifeboat_master::host::optional_file::none_if_missing;
 
 const FILE: &str = "hold";
 const DROP_IN: &str = "lifeboat-hold.conf";
@@ -35,7 +35,7 @@ impl ServiceHold {
     }
 
     /// Gives units the condition. It counts once the service manager has read it.
-    pub fn put_conditions(&self, units: &[&str]) -> Result<(), DataVolumeError> {
+    pub fn add_unit_conditions(&self, units: &[&str]) -> Result<(), DataVolumeError> {
         let text = self.drop_in();
         for unit in units {
             let directory = self.units.join(format!("{unit}.d"));
@@ -45,7 +45,7 @@ impl ServiceHold {
         Ok(())
     }
 
-    pub fn take_conditions(&self) -> Result<(), DataVolumeError> {
+    pub fn remove_unit_conditions(&self) -> Result<(), DataVolumeError> {
         for path in self.drop_ins()? {
             crashsafe::remove_file(&path)?;
             // Others may lie beside it.
@@ -79,7 +79,8 @@ impl ServiceHold {
     }
 
     fn drop_ins(&self) -> Result<Vec<PathBuf>, DataVolumeError> {
-        let entries = if_there(std::fs::read_dir(&self.units)).map_err(DataVolumeError::disk("read", &self.units))?;
+        let entries =
+            none_if_missing(std::fs::read_dir(&self.units)).map_err(DataVolumeError::disk("read", &self.units))?;
         let mut found = Vec::new();
         for entry in entries.into_iter().flatten() {
             let path = entry.map_err(DataVolumeError::disk("read", &self.units))?.path();
@@ -107,12 +108,12 @@ pub mod tests {
         let root = tempfile::tempdir().unwrap();
         let hold = below(root.path());
         assert!(!hold.has_conditions().unwrap() && !hold.is_on().unwrap());
-        hold.take_conditions().unwrap();
+        hold.remove_unit_conditions().unwrap();
         let others = root.path().join("system/docker.service.d/proxy.conf");
         std::fs::create_dir_all(others.parent().unwrap()).unwrap();
         std::fs::write(&others, "x").unwrap();
         for _ in 0..2 {
-            hold.put_conditions(&["kublr.service", "docker.service", "docker.socket"]).unwrap();
+            hold.add_unit_conditions(&["kublr.service", "docker.service", "docker.socket"]).unwrap();
             hold.turn_on().unwrap();
         }
         let text = std::fs::read_to_string(others.with_file_name(DROP_IN)).unwrap();
@@ -121,7 +122,7 @@ pub mod tests {
         assert!(hold.has_conditions().unwrap() && hold.is_on().unwrap());
         for _ in 0..2 {
             hold.turn_off().unwrap();
-            hold.take_conditions().unwrap();
+            hold.remove_unit_conditions().unwrap();
         }
         assert!(!hold.has_conditions().unwrap() && !hold.is_on().unwrap());
         let left: Vec<_> = std::fs::read_dir(root.path().join("system")).unwrap().flatten().collect();

@@ -10,8 +10,8 @@ use lifeboat_master::control_plane::pods::{API_SERVER, StaticPodFiles};
 use lifeboat_master::control_plane::processes::{HostProcess, RunningPrograms};
 use lifeboat_master::control_plane::services::{fetch_units, systemctl};
 use lifeboat_master::control_plane::units::KublrUnits;
+use lifeboat_master::data_volume::exclusive_access::find_listening_address;
 use lifeboat_master::data_volume::layout::EtcdDirectories;
-use lifeboat_master::data_volume::standstill::find_answering;
 use lifeboat_master::host::tools::{EtcdMinorVersion, find_server};
 use lifeboat_protocol::next::{DataSide, EtcdClients};
 use lifeboat_protocol::observed::{ControlPlane, EtcdState};
@@ -70,7 +70,7 @@ impl KublrRuntime {
     fn check_api_server(&self) -> EffectResult {
         let address = self.programs.api_server;
         let is_known = self.programs.look()?.clients.get(API_SERVER).is_some_and(|found| !found.is_empty());
-        if is_known || find_answering(&[address]).is_none() {
+        if is_known || find_listening_address(&[address]).is_none() {
             return Ok(());
         }
         Err(permanent_error(format!(
@@ -130,7 +130,7 @@ impl ControlPlaneRuntime for KublrRuntime {
 
     async fn hold(&mut self) -> EffectResult {
         let units = fetch_units(&self.names).await?;
-        self.hold.put_conditions(&units.all()).map_err(transient_error)?;
+        self.hold.add_unit_conditions(&units.all()).map_err(transient_error)?;
         systemctl(&["daemon-reload"]).await.map_err(transient_error)?;
         stop(&units).await?;
         self.hold.turn_on().map_err(transient_error)?;
@@ -148,7 +148,7 @@ impl ControlPlaneRuntime for KublrRuntime {
         self.end_own().await;
         let program = self.program().await?;
         let manifest = self.pods.etcd().map_err(transient_error)?;
-        self.turn.come(DataSide::New).await;
+        self.turn.wait_for_turn(DataSide::New).await;
         let own =
             StandaloneEtcd::start(etcd_command(&program, &manifest, &self.place, clients).map_err(permanent_error)?)
                 .map_err(transient_error)?;
@@ -175,7 +175,7 @@ impl ControlPlaneRuntime for KublrRuntime {
         let verb = if self.hold.is_on().map_err(transient_error)? { "restart" } else { "start" };
         self.hold.turn_off().map_err(transient_error)?;
         start(&units, verb).await?;
-        self.hold.take_conditions().map_err(transient_error)?;
+        self.hold.remove_unit_conditions().map_err(transient_error)?;
         systemctl(&["daemon-reload"]).await.map_err(transient_error)?;
         note_kubelet(&self.restore)?;
         self.programs.wait_until(START_PATIENCE, |running| Ok(self.look(running)?.is_all_there())).await.map(drop)
@@ -273,7 +273,7 @@ mod tests {
         };
         assert_eq!(stands(&[7]), (EtcdState::Full, ControlPlane::All, false, true));
         // Services were about to be stopped.
-        keeper.hold.put_conditions(&["kublr.service"]).unwrap();
+        keeper.hold.add_unit_conditions(&["kublr.service"]).unwrap();
         assert_eq!(stands(&[7]), (EtcdState::Full, ControlPlane::Some, false, false));
         keeper.hold.turn_on().unwrap();
         assert_eq!(stands(&[7]), (EtcdState::Full, ControlPlane::None, true, false));
@@ -281,7 +281,7 @@ mod tests {
         // They were about to be started.
         keeper.hold.turn_off().unwrap();
         assert_eq!(stands(&[]), (EtcdState::Stopped, ControlPlane::None, false, false));
-        keeper.hold.take_conditions().unwrap();
+        keeper.hold.remove_unit_conditions().unwrap();
         assert_eq!(stands(&[7]), (EtcdState::Full, ControlPlane::All, false, true));
     }
 

@@ -11,7 +11,7 @@ use lifeboat_crds::order::Order;
 use lifeboat_etcd::client::MemberClient;
 use lifeboat_etcd::quota::ReclaimedSpace;
 use lifeboat_executor::{EffectResult, HostControl, HostControlError};
-use lifeboat_master::data_volume::directories::check_places;
+use lifeboat_master::data_volume::directories::check_exchangeable;
 use lifeboat_master::host::crash_point::crash_point;
 use lifeboat_master::host::crashsafe;
 use lifeboat_protocol::next::DataSide;
@@ -24,11 +24,11 @@ use tokio_util::sync::CancellationToken;
 use super::error::{permanent_error, transient_error};
 use super::programs::ProgramFinder;
 use super::runtime::{ControlPlaneRuntime, ControlPlaneState, KUBELET_RESTARTED};
-use super::served_etcd::{ExpectedService, fetch_served, is_tidy, tidy_restored};
+use super::served_etcd::{ExpectedService, clean_up_restored_etcd, fetch_served_facts, is_tidy};
 use super::staging::{BackupSource, stage_order};
 use super::start_turn::is_listening;
 use crate::data_trees::DataTrees;
-use crate::file::waiting::find_waiting;
+use crate::file::waiting::find_pending_operation;
 
 /// So often an etcd may end by itself on undecided data: a minute's worth. The others need not wait out their time for
 /// it.
@@ -134,7 +134,7 @@ impl MasterHostControl {
                 let client = self.client.clone();
                 tokio::spawn(async move {
                     let client = client.connect_again().await.map_err(|error| error.to_string())?;
-                    let facts = fetch_served(&client, expected).await?;
+                    let facts = fetch_served_facts(&client, expected).await?;
                     Ok((client, facts))
                 })
             }
@@ -154,7 +154,7 @@ impl MasterHostControl {
 
     /// Once in the life of an etcd: one that its live data fills would be defragmented again and again.
     async fn tidy(&mut self) -> EffectResult {
-        let room = tidy_restored(&self.client, self.quota, &self.registry).await.map_err(transient_error)?;
+        let room = clean_up_restored_etcd(&self.client, self.quota, &self.registry).await.map_err(transient_error)?;
         tracing::info!("the restored etcd: {}", room.words());
         if room != ReclaimedSpace::default() {
             crashsafe::replace_file(&self.file(AFTER_START), room.words().as_bytes(), 0o600)
@@ -175,9 +175,9 @@ impl MasterHostControl {
     }
 
     async fn stage(&self, stop: &CancellationToken) -> EffectResult {
-        check_places(self.trees.place()).map_err(|error| permanent_error(error.to_string()))?;
+        check_exchangeable(self.trees.place()).map_err(|error| permanent_error(error.to_string()))?;
         // Begun since this master joined: it would keep the restored etcd from starting, or overwrite its data.
-        if let Some(words) = find_waiting(self.trees.place()).map_err(transient_error)? {
+        if let Some(words) = find_pending_operation(self.trees.place()).map_err(transient_error)? {
             return Err(permanent_error(words));
         }
         self.keeper.check().await?;
@@ -284,7 +284,7 @@ impl MasterHostControl {
                 self.told = None;
                 self.keeper.stop_etcd().await
             }
-            Effect::EndStrangers => self.programs.end_strangers().await,
+            Effect::EndStrangers => self.programs.end_data_users().await,
             Effect::TakeLocks => self.trees.lock_both(known).map_err(transient_error),
             Effect::LockOld => self.trees.lock_old(known).map_err(transient_error),
             Effect::Exchange { tree, to } => self.trees.exchange(tree, to, known).map_err(transient_error),

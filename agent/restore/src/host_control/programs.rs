@@ -46,7 +46,7 @@ impl ProgramFinder {
     }
 
     /// Ends whatever else has files of the data open.
-    pub async fn end_strangers(&self) -> EffectResult {
+    pub async fn end_data_users(&self) -> EffectResult {
         // A backup that reads the database lets go of it as soon as etcd has ended.
         self.wait_until(LETS_GO_WITHIN, |running| Ok(running.strangers.is_empty())).await?;
         end_on_thread(self.look()?.strangers, STRANGER_PATIENCE, None).await.map_err(transient_error)

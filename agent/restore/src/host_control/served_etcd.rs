@@ -1,5 +1,5 @@
 //! The restored etcd while it runs alone: what it holds, and what of the past it still carries. Network; writes to etcd
-//! only what [`tidy_restored`] says.
+//! only what [`clean_up_restored_etcd`] says.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use lifeboat_etcd::api_servers::{MASTER_LEASES, count_api_servers};
 use lifeboat_etcd::client::MemberClient;
 use lifeboat_etcd::error::EtcdError;
 use lifeboat_etcd::hash_kv::fetch_hash;
-use lifeboat_etcd::quota::{ReclaimedSpace, is_brought, is_full, make_room};
+use lifeboat_etcd::quota::{ReclaimedSpace, is_full, is_inherited_alarm, reclaim_space};
 use lifeboat_etcd::status::fetch_member;
 
 /// An etcd that serves says within this what it is; one that is starting may hold a question back for as long as a
@@ -30,7 +30,7 @@ pub struct ExpectedService {
 ///
 /// Everything up to that revision is compacted, and before etcd 3.5.10 a hash at the compacted revision is refused
 /// (server/mvcc/kvstore.go, hashByRev). So it is asked for its newest one first.
-pub async fn fetch_served(client: &MemberClient, expected: ExpectedService) -> Result<ServedFacts, String> {
+pub async fn fetch_served_facts(client: &MemberClient, expected: ExpectedService) -> Result<ServedFacts, String> {
     let ExpectedService { revision, members, before, within } = expected;
     let asked = tokio::time::timeout(ANSWERS_WITHIN, fetch_member(client)).await;
     let status = asked.map_err(|_| "etcd does not answer yet".to_owned())?.map_err(|error| error.to_string())?;
@@ -63,7 +63,7 @@ pub async fn fetch_served(client: &MemberClient, expected: ExpectedService) -> R
 /// arguments set it, and `registry` what the keys of API servers begin with.
 pub async fn is_tidy(client: &MemberClient, quota: Option<i64>, registry: &str) -> Result<bool, EtcdError> {
     let status = fetch_member(client).await?;
-    if is_full(&status, quota) || status.alarms.iter().any(|alarm| is_brought(alarm, &status.members)) {
+    if is_full(&status, quota) || status.alarms.iter().any(|alarm| is_inherited_alarm(alarm, &status.members)) {
         return Ok(false);
     }
     Ok(count_api_servers(client, registry).await? == 0)
@@ -71,12 +71,12 @@ pub async fn is_tidy(client: &MemberClient, quota: Option<i64>, registry: &str) 
 
 /// Makes room below the quota, takes back the alarms that a snapshot brings along, and removes leases of API servers
 /// of the past. Every member does it: its room is its own.
-pub async fn tidy_restored(
+pub async fn clean_up_restored_etcd(
     client: &MemberClient,
     quota: Option<i64>,
     registry: &str,
 ) -> Result<ReclaimedSpace, EtcdError> {
-    let room = make_room(client, quota).await?;
+    let room = reclaim_space(client, quota).await?;
     let options = DeleteOptions::new().with_prefix();
     client.bounded(client.inner().delete(format!("{registry}{MASTER_LEASES}"), Some(options))).await?;
     Ok(room)
@@ -96,7 +96,7 @@ mod tests {
             client.inner().put(format!("{registry}/masterleases/10.0.0.1"), "x", None).await.unwrap();
             assert_eq!(count_api_servers(&client, registry).await.unwrap(), 1);
             assert!(!is_tidy(&client, None, registry).await.unwrap());
-            tidy_restored(&client, None, registry).await.unwrap();
+            clean_up_restored_etcd(&client, None, registry).await.unwrap();
             assert!(is_tidy(&client, None, registry).await.unwrap());
         }
     }
@@ -110,12 +110,12 @@ mod tests {
             let revision = server.status().await.revision;
             let client = server.client().await;
             let expected = ExpectedService { revision, members: 1, before: None, within: Duration::from_secs(30) };
-            let served = fetch_served(&client, expected).await.unwrap();
+            let served = fetch_served_facts(&client, expected).await.unwrap();
             assert_eq!((served.revision, served.compact_revision), (revision, revision), "{line}");
             assert!(server.fill(1, 100).await);
             // An executor that was started anew, and one that comes late.
             for before in [Some(served), None] {
-                let again = fetch_served(&client, ExpectedService { before, ..expected }).await;
+                let again = fetch_served_facts(&client, ExpectedService { before, ..expected }).await;
                 assert_eq!(again, Ok(served), "{line}, said before: {}", before.is_some());
             }
         }

@@ -11,7 +11,7 @@ use lifeboat_storage::{ErrorClass, ObjectKey, ObjectStore};
 use tokio_util::sync::CancellationToken;
 
 use super::error::{permanent_error, transient_error};
-use crate::file::order::{FileOrder, OrderMember, OrderSnapshot, minor_of};
+use crate::file::order::{FileOrder, OrderSnapshot, minor_of};
 use crate::file::proof::{ProvenSnapshot, proven_snapshot};
 use crate::file::stage::{StagingJob, stage_data};
 use crate::file::tool_version::decide_tool;
@@ -21,7 +21,7 @@ use lifeboat_archives::archives::{FetchError, FetchOptions, FetchTarget, prove_a
 use lifeboat_archives::manifest::{ClusterManifests, ManifestError};
 use lifeboat_archives::partial_file::PartialFileError;
 use lifeboat_executor::HostControlError;
-use lifeboat_master::data_volume::layout::{EtcdDirectories, StagingArea};
+use lifeboat_master::data_volume::layout::{EtcdDirectories, MemberAddress, StagingArea};
 use lifeboat_master::host::crashsafe;
 use lifeboat_master::host::stop_flag::StopFlag;
 use lifeboat_master::host::tools::{EtcdMinorVersion, find_restore_tool};
@@ -70,9 +70,10 @@ pub async fn stage_order(
     let removed = crashsafe::remove_file(&file).map_err(transient_error);
     match staged {
         Ok(Ok(())) => removed,
-        Ok(Err(error)) => {
-            Err(HostControlError { is_permanent: error.is_refusal() || error.is_of_tool(), words: error.to_string() })
-        }
+        Ok(Err(error)) => Err(HostControlError {
+            is_permanent: error.is_refusal() || error.is_tool_failure(),
+            words: error.to_string(),
+        }),
         Err(error) => Err(transient_error(error)),
     }
 }
@@ -97,7 +98,7 @@ async fn fetch(
     }
     let key = layout::data(&backup.cluster, &backup.backup_id, &found.data);
     let key = ObjectKey::parse(key).map_err(|error| permanent_error(error.to_string()))?;
-    let target = FetchTarget::new(file, &found).map_err(of_fetch)?.for_now();
+    let target = FetchTarget::new(file, &found).map_err(of_fetch)?.temporary();
     let wanted = FetchOptions { target: Some(target), identities: identities.clone() };
     let facts = prove_archive(store.as_ref(), &key, &found, wanted, stop).await.map_err(of_fetch)?;
     let proven = proven_snapshot(file, facts).map_err(|error| permanent_error(error.to_string()))?;
@@ -111,10 +112,10 @@ async fn fetch(
 }
 
 fn file_order(order: &Order, proven: &ProvenSnapshot) -> FileOrder {
-    let mut members: Vec<OrderMember> = order
+    let mut members: Vec<MemberAddress> = order
         .members
         .iter()
-        .map(|member| OrderMember { name: member.name.clone(), peer_urls: vec![member.peer_url.clone()] })
+        .map(|member| MemberAddress { name: member.name.clone(), peer_urls: vec![member.peer_url.clone()] })
         .collect();
     members.sort_by(|one, other| one.name.cmp(&other.name));
     FileOrder {

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use lifeboat_master::control_plane::pods::ETCD;
 use lifeboat_master::data_volume::layout::EtcdDirectories;
 use lifeboat_master::data_volume::new_data::DataOwner;
-use lifeboat_master::host::child::with_parent;
+use lifeboat_master::host::child::child_command;
 use lifeboat_master::host::host_launch::host_launch_of;
 use lifeboat_master::host::static_pod::parse_static_pod;
 use lifeboat_protocol::next::EtcdClients;
@@ -39,7 +39,7 @@ pub fn etcd_command(
         let url = line.loopback.clone();
         line.overrule("listen-client-urls", &url);
     }
-    let mut command = with_parent(program);
+    let mut command = child_command(program);
     // Nothing of the executor's own, above all not where systemd hears that a service is ready.
     command.args(line.arguments).env_clear().envs(line.environment).current_dir("/").stdin(Stdio::null());
     DataOwner::of(place).map_err(|error| error.to_string())?.run(&mut command);

@@ -67,7 +67,7 @@ impl StartTurn {
     }
 
     /// Waits until the members before this one serve that data, or are late.
-    pub async fn come(&self, data: DataSide) {
+    pub async fn wait_for_turn(&self, data: DataSide) {
         let (mut seen, mut changed) = (Vec::new(), Instant::now());
         loop {
             let sights = join_all(self.before.iter().map(|member| self.look(member, data))).await;
@@ -82,9 +82,9 @@ impl StartTurn {
     }
 
     /// The same where every member's etcd serves that data and is started again.
-    pub async fn come_again(&self, data: DataSide) {
+    pub async fn wait_for_restart_turn(&self, data: DataSide) {
         tokio::time::sleep(APART * self.before.len() as u32).await;
-        self.come(data).await;
+        self.wait_for_turn(data).await;
     }
 
     async fn look(&self, member: &str, data: DataSide) -> PredecessorState {

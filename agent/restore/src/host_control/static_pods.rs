@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use lifeboat_etcd::quota::is_near;
+use lifeboat_etcd::quota::is_near_quota;
 use lifeboat_executor::{EffectResult, HostControlError};
 use lifeboat_master::control_plane::kubelet::find_kubelet_obstacle;
 use lifeboat_master::control_plane::pods::{API_SERVER, PresentManifests, StaticPodFiles};
@@ -77,7 +77,7 @@ impl ControlPlaneRuntime for StaticPodRuntime {
             etcd,
             control_plane: control_plane(&self.pods.programs().map_err(transient_error)?, running, etcd, held),
             held,
-            given_back: self.pods.is_given_back().map_err(transient_error)?,
+            given_back: self.pods.are_manifests_back().map_err(transient_error)?,
             manifests_saved: self.pods.is_saved(),
         })
     }
@@ -99,11 +99,11 @@ impl ControlPlaneRuntime for StaticPodRuntime {
         // A kubelet that was told of a manifest while it stops that very pod waits long before it starts it anew. No
         // API server runs on any master: what this one sees first is the new data, so it need not be restarted again.
         self.restart_kubelet().await?;
-        self.turn.come(DataSide::New).await;
+        self.turn.wait_for_turn(DataSide::New).await;
         // A database near its quota is defragmented while etcd runs alone. Its own manifest would have it ended
         // meanwhile, so it is started again with that one afterwards.
         let size = std::fs::metadata(&self.database).map(|metadata| metadata.len()).unwrap_or(0);
-        let clients = if is_near(size, self.quota) { EtcdClients::Loopback } else { clients };
+        let clients = if is_near_quota(size, self.quota) { EtcdClients::Loopback } else { clients };
         self.pods.start_alone(clients).map_err(copy_error)?;
         self.programs.wait_until(START_PATIENCE, |running| Ok(!running.etcd.is_empty())).await
     }
@@ -119,9 +119,9 @@ impl ControlPlaneRuntime for StaticPodRuntime {
             // As for an etcd that is started alone.
             self.restart_kubelet().await?;
             match data {
-                DataSide::Old => self.turn.come(data).await,
+                DataSide::Old => self.turn.wait_for_turn(data).await,
                 // It ran alone until a moment ago, on every master.
-                DataSide::New => self.turn.come_again(data).await,
+                DataSide::New => self.turn.wait_for_restart_turn(data).await,
             }
         }
         self.pods.start_first().map_err(transient_error)?;

@@ -10,7 +10,7 @@ use lifeboat_crds::journal::Record;
 use lifeboat_executor::{AdministratorChannel, ExecutorNotice, HostControlError, RestoreDirectory, SealedOrder};
 use lifeboat_master::host::crash_point::crash_point;
 use lifeboat_master::host::crashsafe;
-use lifeboat_protocol::hand::{Judgement, ManualVerdict};
+use lifeboat_protocol::manual_decision::{JournalJudgement, ManualVerdict};
 use lifeboat_protocol::observed::AdministratorRequests;
 use serde::{Deserialize, Serialize};
 
@@ -59,7 +59,7 @@ impl ExecutorProgress {
     }
 }
 
-pub fn why_given_up(root: &Path) -> Option<String> {
+pub fn read_give_up_reason(root: &Path) -> Option<String> {
     std::fs::read_to_string(root.join(WHY)).ok()
 }
 
@@ -80,8 +80,11 @@ impl HostAdministratorChannel {
         let own = (&self.node, self.root.join("journal"));
         let judged = ManualDecision::of(&self.root).judgement(&self.sealed, (own.0, &own.1));
         match judged.map_err(transient_error)? {
-            Some(Judgement::Tell(word)) => Ok(Some(word)),
-            Some(Judgement::Missing(_) | Judgement::NotSurrendered(_) | Judgement::Contradiction) | None => Ok(None),
+            Some(JournalJudgement::Tell(word)) => Ok(Some(word)),
+            Some(
+                JournalJudgement::Missing(_) | JournalJudgement::NotSurrendered(_) | JournalJudgement::Contradiction,
+            )
+            | None => Ok(None),
         }
     }
 
@@ -148,7 +151,7 @@ impl AdministratorChannel for HostAdministratorChannel {
     }
 }
 
-pub fn leave_wish(root: &Path, name: &str) -> io::Result<()> {
+pub fn write_administrator_request(root: &Path, name: &str) -> io::Result<()> {
     crashsafe::replace_file(&root.join(name), b"", 0o600).map_err(io::Error::other)
 }
 
@@ -163,7 +166,7 @@ mod tests {
         let dir = master.directory.root().to_owned();
         let mut humans = HostAdministratorChannel::of(&master.directory, master.sealed, master.name);
         assert_eq!(humans.wishes().unwrap(), AdministratorRequests::default());
-        leave_wish(&dir, RELEASE).unwrap();
+        write_administrator_request(&dir, RELEASE).unwrap();
         assert!(humans.wishes().unwrap().release);
         humans.tell(ExecutorNotice::Recorded(&Record::ReleaseGranted));
         assert!(!humans.wishes().unwrap().release);
@@ -173,9 +176,9 @@ mod tests {
         assert_eq!((told.doing.as_str(), told.trouble.as_deref()), ("waits", Some("no room")));
         humans.tell(ExecutorNotice::Doing("goes on"));
         assert_eq!(ExecutorProgress::read(&dir).unwrap().trouble, None);
-        assert_eq!(why_given_up(&dir), None);
+        assert_eq!(read_give_up_reason(&dir), None);
         humans.tell(ExecutorNotice::GivesUp("no room"));
         humans.tell(ExecutorNotice::Doing("puts the old data back"));
-        assert_eq!(why_given_up(&dir).as_deref(), Some("no room"));
+        assert_eq!(read_give_up_reason(&dir).as_deref(), Some("no room"));
     }
 }

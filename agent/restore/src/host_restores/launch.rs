@@ -13,11 +13,11 @@ use lifeboat_master::control_plane::services::{ServiceManager, UNITS, fetch_unit
 use lifeboat_master::data_volume::member_run::MemberRunDirectory;
 use lifeboat_master::host::crashsafe;
 use lifeboat_master::host::enter::{PATH, on_host};
-use lifeboat_master::host::missing::if_there;
+use lifeboat_master::host::optional_file::none_if_missing;
 use lifeboat_master::node::NodeArguments;
 
 use super::HostRestoreError;
-use super::site::RestoreHost;
+use super::restore_host::RestoreHost;
 
 /// What an executor carries out. One of each is under way at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,7 +65,7 @@ pub fn is_running(directory: &RestoreDirectory) -> io::Result<bool> {
 }
 
 pub fn is_locked(lock: &Path) -> io::Result<bool> {
-    let Some(lock) = if_there(File::open(lock))? else { return Ok(false) };
+    let Some(lock) = none_if_missing(File::open(lock))? else { return Ok(false) };
     match lock.try_lock_shared() {
         Ok(()) => Ok(false),
         Err(TryLockError::WouldBlock) => Ok(true),
@@ -78,7 +78,7 @@ pub async fn launch_executor(site: &RestoreHost, work: ExecutorKind, id: &Restor
     if is_locked(&root.join("executor.lock"))? {
         return Ok(());
     }
-    if site.given.program_elsewhere().is_some() {
+    if site.given.host_program().is_some() {
         return run_on_host(&site.given, &["restore", work.commands().1, "--restore", id.as_str()]).await;
     }
     match ServiceManager::find() {
@@ -90,7 +90,7 @@ pub async fn launch_executor(site: &RestoreHost, work: ExecutorKind, id: &Restor
 /// This program as the host runs it, from a container too: with the host's files, and with nothing of this process's
 /// environment but what says where things are.
 pub fn program_of_host(given: &NodeArguments) -> io::Result<Command> {
-    let mut command = match given.program_elsewhere() {
+    let mut command = match given.host_program() {
         Some(program) => on_host(program),
         None => Command::new(std::env::current_exe()?),
     };

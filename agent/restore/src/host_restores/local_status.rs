@@ -13,10 +13,10 @@ use lifeboat_protocol::{Ledger, Phase};
 use serde::Serialize;
 
 use super::HostRestoreError;
-use super::administrator::{ExecutorProgress, why_given_up};
+use super::administrator::{ExecutorProgress, read_give_up_reason};
 use super::executor_files::ExecutorFiles;
 use super::launch::is_running;
-use super::site::RestoreHost;
+use super::restore_host::RestoreHost;
 use crate::host_control::master::read_after_start;
 
 /// How a restore stands on this master.
@@ -68,7 +68,7 @@ pub struct LocalRestoreStatus {
 pub fn local_restores(site: &RestoreHost) -> Result<Vec<LocalRestoreStatus>, HostRestoreError> {
     let here = find_restores(&site.lifeboat())?;
     let standings = here.iter().map(|(id, directory)| {
-        let standing = standing_of(directory, id)?;
+        let standing = read_local_status(directory, id)?;
         let owes = standing.outcome.is_some() && ExecutorFiles::of(&site.node.state_dir, id).is_kept();
         Ok(LocalRestoreStatus { owes, ..standing })
     });
@@ -85,7 +85,7 @@ pub fn find_open(lifeboat: &Path) -> Result<Option<RestoreId>, HostRestoreError>
 pub fn open_restores(
     lifeboat: &Path,
 ) -> Result<impl Iterator<Item = Result<LocalRestoreStatus, HostRestoreError>>, HostRestoreError> {
-    let statuses = find_restores(lifeboat)?.into_iter().map(|(id, directory)| standing_of(&directory, &id));
+    let statuses = find_restores(lifeboat)?.into_iter().map(|(id, directory)| read_local_status(&directory, &id));
     Ok(statuses.filter(|status| !matches!(status, Ok(status) if status.outcome.is_some())))
 }
 
@@ -118,7 +118,7 @@ pub fn only_open(site: &RestoreHost, wanted: Option<&RestoreId>) -> Result<Local
     }
 }
 
-pub fn standing_of(directory: &RestoreDirectory, id: &RestoreId) -> Result<LocalRestoreStatus, HostRestoreError> {
+pub fn read_local_status(directory: &RestoreDirectory, id: &RestoreId) -> Result<LocalRestoreStatus, HostRestoreError> {
     // Before the journal: one that ends in this moment must not look like one that died.
     let is_running = is_running(directory)?;
     let order = directory.read_order_alone().ok();
@@ -132,7 +132,7 @@ pub fn standing_of(directory: &RestoreDirectory, id: &RestoreId) -> Result<Local
             outage_seconds = outage_of(&entries).map(|outage| outage.as_secs());
             let reason = ledger.left.or(ledger.attempted.rollback);
             let learned = ledger.learned.filter(|(verdict, _)| *verdict == Verdict::Rollback);
-            let told = || learned.and_then(|_| why_given_up(directory.root()));
+            let told = || learned.and_then(|_| read_give_up_reason(directory.root()));
             let why = reason.map(|reason| words_of(reason, directory)).or_else(told);
             let why = why.map(|why| why + &what_is_left(&ledger));
             (phase_of(&ledger), outcome, why.filter(|_| outcome != Some(Outcome::Committed)))
@@ -167,7 +167,7 @@ pub fn standing_of(directory: &RestoreDirectory, id: &RestoreId) -> Result<Local
 
 fn words_of(reason: Reason, directory: &RestoreDirectory) -> String {
     let has_more = matches!(reason, Reason::StepFailed | Reason::PeerLeft | Reason::DeadlineExceeded);
-    match why_given_up(directory.root()).filter(|_| has_more) {
+    match read_give_up_reason(directory.root()).filter(|_| has_more) {
         Some(words) => format!("{reason}: {words}"),
         None => reason.to_string(),
     }
@@ -209,7 +209,7 @@ const fn phase_words(phase: Phase) -> &'static str {
 
 /// The restore of this master that `join` goes on with: one that is not over, else one that has yet to say in this very
 /// location that it is. In another location that one is no matter: what is under way there is joined. Pure.
-pub fn to_go_on_with(
+pub fn restore_to_resume(
     here: &[LocalRestoreStatus],
     is_in_location: impl Fn(&LocalRestoreStatus) -> bool,
 ) -> Option<&LocalRestoreStatus> {
@@ -217,7 +217,7 @@ pub fn to_go_on_with(
     open.or_else(|| here.iter().find(|standing| standing.owes && is_in_location(standing)))
 }
 
-pub fn why_kept(standing: Option<&LocalRestoreStatus>, location_lost: bool) -> Option<&'static str> {
+pub fn cleanup_obstacle(standing: Option<&LocalRestoreStatus>, location_lost: bool) -> Option<&'static str> {
     match standing {
         None => Some("it was never sealed here"),
         Some(standing) if standing.outcome.is_none() => Some("it is not over: what it keeps may be needed yet"),
@@ -238,7 +238,7 @@ pub mod tests {
     pub async fn open() -> LocalRestoreStatus {
         let home = tempfile::tempdir().unwrap();
         let master = masters(home.path()).await.swap_remove(0);
-        standing_of(&master.directory, &master.sealed.order.restore_id).unwrap()
+        read_local_status(&master.directory, &master.sealed.order.restore_id).unwrap()
     }
 
     #[tokio::test]
@@ -247,7 +247,7 @@ pub mod tests {
         let owing = LocalRestoreStatus { outcome: Some(Outcome::RolledBack), owes: true, ..open.clone() };
         let over = LocalRestoreStatus { owes: false, ..owing.clone() };
         let outcome = |here: &[LocalRestoreStatus], is_here: bool| {
-            to_go_on_with(here, |_| is_here).map(|standing| standing.outcome)
+            restore_to_resume(here, |_| is_here).map(|standing| standing.outcome)
         };
         assert_eq!(outcome(&[owing.clone(), open], false), Some(None));
         assert_eq!(outcome(&[over.clone(), owing.clone()], true), Some(Some(Outcome::RolledBack)));
@@ -259,12 +259,12 @@ pub mod tests {
         let open = open().await;
         let over = LocalRestoreStatus { outcome: Some(Outcome::RolledBack), ..open.clone() };
         let owing = LocalRestoreStatus { owes: true, is_running: true, ..over.clone() };
-        assert!(why_kept(None, true).is_some());
+        assert!(cleanup_obstacle(None, true).is_some());
         for location_lost in [false, true] {
-            assert!(why_kept(Some(&open), location_lost).is_some());
-            assert_eq!(why_kept(Some(&over), location_lost), None);
+            assert!(cleanup_obstacle(Some(&open), location_lost).is_some());
+            assert_eq!(cleanup_obstacle(Some(&over), location_lost), None);
         }
-        assert!(why_kept(Some(&owing), false).unwrap().contains("--location-lost"));
-        assert_eq!(why_kept(Some(&owing), true), None);
+        assert!(cleanup_obstacle(Some(&owing), false).unwrap().contains("--location-lost"));
+        assert_eq!(cleanup_obstacle(Some(&owing), true), None);
     }
 }

@@ -10,7 +10,7 @@ use lifeboat_crds::journal::{Journal, decode};
 use lifeboat_crds::mac::open_decision;
 use lifeboat_executor::SealedOrder;
 use lifeboat_master::host::crashsafe::{self, FileWriteError};
-use lifeboat_protocol::hand::{Judgement, ManualVerdict, judge};
+use lifeboat_protocol::manual_decision::{JournalJudgement, ManualVerdict, judge};
 use lifeboat_protocol::{Ledger, Terms};
 use serde_json::Value;
 
@@ -56,13 +56,14 @@ impl ManualDecision {
         &self,
         sealed: &SealedOrder,
         own: (&NodeName, &Path),
-    ) -> Result<Option<Judgement>, HostRestoreError> {
+    ) -> Result<Option<JournalJudgement>, HostRestoreError> {
         if !self.root.exists() {
             return Ok(None);
         }
         let decision = self.root.join(DECISION);
         if decision.exists() {
-            return word_of_decision(sealed, &decision, &read(&decision)?).map(|word| Some(Judgement::Tell(word)));
+            return word_of_decision(sealed, &decision, &read(&decision)?)
+                .map(|word| Some(JournalJudgement::Tell(word)));
         }
         self.judge_with(sealed, own).map(Some)
     }
@@ -71,7 +72,7 @@ impl ManualDecision {
         &self,
         sealed: &SealedOrder,
         (node, journal): (&NodeName, &Path),
-    ) -> Result<Judgement, HostRestoreError> {
+    ) -> Result<JournalJudgement, HostRestoreError> {
         let mut journals = Vec::new();
         for member in &sealed.order.members {
             let path = if member.node_name == *node {

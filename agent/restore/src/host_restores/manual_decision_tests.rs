@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use lifeboat_crds::journal::{Record, Source};
+use lifeboat_crds::journal::{DecisionSource, Record};
 use lifeboat_crds::mark::{Reason, Verdict};
 use lifeboat_executor::JournalFile;
 
@@ -12,7 +12,7 @@ fn append(master: &MasterWithOrder, record: Record) {
     journal.append(record, Duration::from_secs(1)).unwrap();
 }
 
-fn judged(masters: &[MasterWithOrder]) -> Judgement {
+fn judged(masters: &[MasterWithOrder]) -> JournalJudgement {
     let first = &masters[0];
     let brought = ManualDecision::of(first.directory.root());
     brought.judge_with(&first.sealed, (&first.name, &first.directory.journal())).unwrap()
@@ -28,38 +28,38 @@ fn bring(masters: &[MasterWithOrder], from: usize) {
 async fn it_takes_the_journals_of_all_and_each_must_stand_still() {
     let dir = tempfile::tempdir().unwrap();
     let masters = masters(dir.path()).await;
-    assert!(matches!(judged(&masters), Judgement::Missing(_)));
+    assert!(matches!(judged(&masters), JournalJudgement::Missing(_)));
     for master in &masters[..2] {
         append(master, Record::Surrendered);
     }
     (1..3).for_each(|from| bring(&masters, from));
-    let Judgement::NotSurrendered(seats) = judged(&masters) else { panic!("m2 still writes") };
+    let JournalJudgement::NotSurrendered(seats) = judged(&masters) else { panic!("m2 still writes") };
     assert!(seats.to_string().contains("#2"), "{seats}");
     append(&masters[2], Record::Surrendered);
     bring(&masters, 2);
-    let Judgement::Tell(word) = judged(&masters) else { panic!("all stand still") };
+    let JournalJudgement::Tell(word) = judged(&masters) else { panic!("all stand still") };
     assert_eq!(word.verdict(), Some(Verdict::Rollback));
     // The executor comes to the same from what was left for it.
     let first = &masters[0];
     let left =
         ManualDecision::of(first.directory.root()).judgement(&first.sealed, (&first.name, &first.directory.journal()));
-    assert!(matches!(left, Ok(Some(Judgement::Tell(told))) if told == word));
+    assert!(matches!(left, Ok(Some(JournalJudgement::Tell(told))) if told == word));
 }
 
 #[tokio::test]
 async fn a_journal_that_knows_settles_it_alone_and_both_attempts_settle_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let knowing = masters(dir.path()).await;
-    append(&knowing[1], Record::Learned { verdict: Verdict::Commit, from: Source::Store });
+    append(&knowing[1], Record::Learned { verdict: Verdict::Commit, from: DecisionSource::Store });
     bring(&knowing, 1);
-    assert!(matches!(judged(&knowing), Judgement::Tell(word) if word.verdict() == Some(Verdict::Commit)));
+    assert!(matches!(judged(&knowing), JournalJudgement::Tell(word) if word.verdict() == Some(Verdict::Commit)));
     let dir = tempfile::tempdir().unwrap();
     let torn = masters(dir.path()).await;
     append(&torn[0], Record::Attempted { verdict: Verdict::Commit, reason: Reason::AllVerified });
     append(&torn[1], Record::Attempted { verdict: Verdict::Rollback, reason: Reason::Cancelled });
     torn.iter().for_each(|master| append(master, Record::Surrendered));
     (1..3).for_each(|from| bring(&torn, from));
-    assert!(matches!(judged(&torn), Judgement::Tell(word) if word.verdict().is_none()));
+    assert!(matches!(judged(&torn), JournalJudgement::Tell(word) if word.verdict().is_none()));
 }
 
 #[tokio::test]

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use lifeboat_archives::archives::ArchiveError;
 use lifeboat_archives::archives::file::{LocationFile, StoreKeyArguments};
-use lifeboat_archives::location::mark::see_mark;
+use lifeboat_archives::location::mark::peek_mark;
 use lifeboat_master::node::NodeArguments;
 use lifeboat_storage::{RetryPolicy, retry};
 use serde::{Deserialize, Serialize};
@@ -63,11 +63,11 @@ async fn see(cluster: &str, file: &Path) -> Result<Option<String>, ArchiveError>
     let (store, location) = (file.open(&StoreKeyArguments::none()).await?, file.location());
     let policy = RetryPolicy::until(PATIENCE);
     let cancel = CancellationToken::new();
-    let question = || see_mark(store.as_ref(), &location, cluster);
+    let question = || peek_mark(store.as_ref(), &location, cluster);
     Ok(retry("looking at the location", policy, &cancel, question).await?)
 }
 
-pub async fn ask_host(
+pub async fn preflight_on_host(
     given: &NodeArguments,
     cluster: &str,
     files: &[PathBuf],

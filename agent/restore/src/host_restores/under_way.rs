@@ -5,11 +5,11 @@ use lifeboat_protocol::Phase;
 
 use super::HostRestoreError;
 use super::local_status::{LocalRestoreStatus, find_open, open_restores};
-use crate::file::waiting::find_waiting;
+use crate::file::waiting::find_pending_operation;
 
 /// A restore by file, or a re-initialisation, that is not over on this master.
 pub fn refuse_while_something_waits(place: &EtcdDirectories) -> Result<(), HostRestoreError> {
-    match find_waiting(place) {
+    match find_pending_operation(place) {
         Ok(None) => Ok(()),
         Ok(Some(words)) => Err(HostRestoreError::Refused(words)),
         Err(error) => Err(HostRestoreError::Failed(error.to_string())),

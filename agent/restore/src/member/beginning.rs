@@ -6,11 +6,11 @@ use lifeboat_crds::order::RestoreId;
 use lifeboat_master::data_volume::layout::EtcdDirectories;
 use lifeboat_master::data_volume::member_run::{MemberRunDirectory, MemberRunRequest};
 
-use super::survey::{MemberSurvey, look_around};
+use super::survey::{MemberSurvey, survey_member};
 use crate::host_restores::HostRestoreError;
 use crate::host_restores::executor_files::ExecutorFiles;
 use crate::host_restores::launch::{ExecutorKind, launch_executor};
-use crate::host_restores::site::RestoreHost;
+use crate::host_restores::restore_host::RestoreHost;
 
 #[derive(Clone, Copy, Debug)]
 pub struct MemberRunAuthor<'a> {
@@ -30,7 +30,7 @@ pub async fn begin_member_run(
 ) -> Result<MemberRunDirectory, HostRestoreError> {
     let directory = MemberRunDirectory::of(&site.lifeboat(), id);
     if directory.asked()?.is_none() {
-        let survey = look_around(&site.node, &site.place, known).await;
+        let survey = survey_member(&site.node, &site.place, known).await;
         directory.make(&check_member_run(&survey, &site.place, asker, false)?, &[])?;
         // Once its manifest is held, nothing else tells where etcd's data is.
         ExecutorFiles::of(&site.node.state_dir, id).keep(&[], None, None, &site.data_dir)?;

@@ -27,7 +27,7 @@ const LONGEST_ANSWER: usize = 4_096;
 /// Gives etcd's pod the command; whether there was none yet. `endpoints` are client URLs of other members, for a
 /// supervisor that has lost all it knew. The answer to an earlier command goes: whatever is found from now on is the
 /// answer to this one.
-pub fn give_command(place: &EtcdDirectories, endpoints: &[String]) -> Result<bool, HostRestoreError> {
+pub fn write_command(place: &EtcdDirectories, endpoints: &[String]) -> Result<bool, HostRestoreError> {
     if !endpoints.is_empty() {
         crashsafe::make_directory(&place.rejoin_directory(), 0o700)?;
         crashsafe::replace_file(&place.given_endpoints(), (endpoints.join("\n") + "\n").as_bytes(), PRIVATE)?;
@@ -71,7 +71,7 @@ fn hear(answer: &[u8], begun: Timestamp) -> Option<CommandResult> {
 /// What was done a short while ago, by etcd's pod or by an executor of this host, so that a command which is given once
 /// more because its end was not heard does not send a healthy member away again; nothing where the member does not vote
 /// now.
-pub async fn done_lately(node: &LocalMaster, place: &EtcdDirectories) -> Option<CommandResult> {
+pub async fn find_recent_result(node: &LocalMaster, place: &EtcdDirectories) -> Option<CommandResult> {
     let done = said_lately(place).or_else(|| ended_lately(place))?;
     let client = node.client().await.ok()?;
     is_voting(&client).await.then_some(done)
@@ -101,7 +101,7 @@ async fn is_voting(client: &MemberClient) -> bool {
 }
 
 /// Waits until the member votes in a cluster with a leader, because nothing else tells what another pod's answer means.
-pub async fn see_voting(
+pub async fn wait_until_voting(
     node: &LocalMaster,
     deadline: Instant,
     cancel: &CancellationToken,
@@ -179,8 +179,8 @@ mod tests {
         let place = EtcdDirectories::in_directory(dir.path());
         let now = Timestamp::now();
         std::fs::write(place.command_result(), "done").unwrap();
-        assert!(give_command(&place, &[]).unwrap());
-        assert!(!give_command(&place, &[]).unwrap(), "there is one already");
+        assert!(write_command(&place, &[]).unwrap());
+        assert!(!write_command(&place, &[]).unwrap(), "there is one already");
         assert_eq!(answer_to_command(&place, now), None);
         std::fs::remove_file(place.command()).unwrap();
         assert_eq!(answer_to_command(&place, now), None, "nothing was said yet");

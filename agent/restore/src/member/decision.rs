@@ -1,10 +1,10 @@
 //! Whether this member may leave and come back, in words for people. Pure.
 
-use lifeboat_etcd::status::{ClusterMember, EtcdAlarm, EtcdClusterId, EtcdMemberId};
-use lifeboat_protocol::member::{OtherMember, QuorumRefusal, has_quorum, may_leave};
+use lifeboat_etcd::status::{EtcdAlarm, EtcdClusterId, EtcdMemberId, Member};
+use lifeboat_protocol::member::{PeerHealth, QuorumRefusal, has_quorum, may_leave};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct OtherMemberReport {
+pub struct PeerHealthReport {
     pub id: EtcdMemberId,
     pub name: String,
     /// Why it does not count as healthy, in words; nothing where it does.
@@ -15,8 +15,8 @@ pub struct OtherMemberReport {
 pub struct ClusterReport {
     pub id: EtcdClusterId,
     /// All members, by a linearizable read.
-    pub members: Vec<ClusterMember>,
-    pub others: Vec<OtherMemberReport>,
+    pub members: Vec<Member>,
+    pub others: Vec<PeerHealthReport>,
     pub alarms: Vec<EtcdAlarm>,
     /// Size of the largest database among them, bytes: the member that leaves may get that one.
     pub db_size: u64,
@@ -24,7 +24,7 @@ pub struct ClusterReport {
     pub is_heard: bool,
 }
 
-pub fn own_entry<'c>(members: &'c [ClusterMember], peer_urls: &[String]) -> Option<&'c ClusterMember> {
+pub fn own_entry<'c>(members: &'c [Member], peer_urls: &[String]) -> Option<&'c Member> {
     let is_own = |url: &String| peer_urls.iter().any(|own| own.trim_end_matches('/') == url.trim_end_matches('/'));
     members.iter().find(|member| member.peer_urls.iter().any(is_own))
 }
@@ -39,9 +39,9 @@ pub fn check_quorum(cluster: &ClusterReport, own: Option<EtcdMemberId>) -> Resul
     check(cluster, own, has_quorum)
 }
 
-pub fn others_of(cluster: &ClusterReport, own: Option<EtcdMemberId>) -> Vec<OtherMember> {
+pub fn others_of(cluster: &ClusterReport, own: Option<EtcdMemberId>) -> Vec<PeerHealth> {
     let is_healthy = |id| cluster.others.iter().any(|witness| witness.id == id && witness.complaint.is_none());
-    let others = cluster.members.iter().filter(|member| Some(member.id) != own).map(|member| OtherMember {
+    let others = cluster.members.iter().filter(|member| Some(member.id) != own).map(|member| PeerHealth {
         healthy: is_healthy(member.id),
         learner: member.is_learner,
         started: !member.name.is_empty(),
@@ -53,7 +53,7 @@ pub fn others_of(cluster: &ClusterReport, own: Option<EtcdMemberId>) -> Vec<Othe
 fn check(
     cluster: &ClusterReport,
     own: Option<EtcdMemberId>,
-    rule: fn(&[OtherMember], bool) -> Result<(), QuorumRefusal>,
+    rule: fn(&[PeerHealth], bool) -> Result<(), QuorumRefusal>,
 ) -> Result<(), String> {
     let ClusterReport { id: _, members, others: witnesses, alarms: _, db_size: _, is_heard: _ } = cluster;
     let counts_itself = members.iter().any(|member| Some(member.id) == own && !member.is_learner);
@@ -134,7 +134,7 @@ pub fn check_alarms(cluster: &ClusterReport, own: Option<EtcdMemberId>) -> Resul
 }
 
 /// The value of `--initial-cluster` for a member that joins: all members, this one by its own name.
-pub fn initial_cluster(members: &[ClusterMember], own: EtcdMemberId, name: &str) -> String {
+pub fn initial_cluster(members: &[Member], own: EtcdMemberId, name: &str) -> String {
     let entries = members.iter().flat_map(|member| {
         let name = if member.id == own { name } else { member.name.as_str() };
         member.peer_urls.iter().map(move |url| format!("{name}={url}"))
@@ -146,8 +146,8 @@ pub fn initial_cluster(members: &[ClusterMember], own: EtcdMemberId, name: &str)
 pub mod tests {
     use super::*;
 
-    pub fn member(id: u64, name: &str, is_learner: bool) -> ClusterMember {
-        ClusterMember {
+    pub fn member(id: u64, name: &str, is_learner: bool) -> Member {
+        Member {
             id: EtcdMemberId(id),
             name: name.into(),
             peer_urls: vec![format!("https://10.0.0.{id}:2380")],
@@ -157,8 +157,8 @@ pub mod tests {
     }
 
     pub fn cluster(voters: u64, sick: &[u64]) -> ClusterReport {
-        let members: Vec<ClusterMember> = (1..=voters).map(|id| member(id, &format!("m{id}"), false)).collect();
-        let others = members[1..].iter().map(|member| OtherMemberReport {
+        let members: Vec<Member> = (1..=voters).map(|id| member(id, &format!("m{id}"), false)).collect();
+        let others = members[1..].iter().map(|member| PeerHealthReport {
             id: member.id,
             name: member.name.clone(),
             complaint: sick.contains(&member.id.0).then(|| "no answer".to_owned()),

@@ -62,7 +62,7 @@ fn rewritten(text: &str, initial_cluster: &str) -> Result<String, String> {
 }
 
 /// The manifest with the members that it has, and `existing`: with an empty data directory it begins no cluster.
-pub fn kept_from_beginning(text: &str) -> Result<String, String> {
+pub fn with_existing_cluster_state(text: &str) -> Result<String, String> {
     let pod = parse_static_pod(text).map_err(|error| format!("etcd's manifest is not readable: {error}"))?;
     let told = pod.container_running("etcd").map(|container| parse_arguments(container, Some("ETCD_")));
     joining_manifest(text, told.as_ref().and_then(|told| told.get("initial-cluster")).unwrap_or_default())
@@ -132,7 +132,7 @@ mod tests {
             let after = joining_manifest(&other, ALL).unwrap();
             assert!(means(&parse_static_pod(&after).unwrap(), ALL), "{after}");
             assert_eq!(joining_manifest(&after, ALL).unwrap(), after, "done twice");
-            let kept = kept_from_beginning(&after).unwrap();
+            let kept = with_existing_cluster_state(&after).unwrap();
             assert_eq!(kept, after);
         }
         for (hidden, words) in [

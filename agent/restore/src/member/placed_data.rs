@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 use lifeboat_crds::order::{EtcdMemberId, RestoreId};
 use lifeboat_master::data_volume::directories::inode_number;
 use lifeboat_master::data_volume::error::DataVolumeError;
+use lifeboat_master::data_volume::exclusive_access::{lock_database, lock_node};
 use lifeboat_master::data_volume::identity::read_wal_head;
 use lifeboat_master::data_volume::layout::EtcdDirectories;
 use lifeboat_master::data_volume::member_run::MemberRunDirectory;
 use lifeboat_master::data_volume::new_data::DataOwner;
-use lifeboat_master::data_volume::standstill::{lock_database, lock_node};
 use lifeboat_master::host::crashsafe::{self, sync_directory};
-use lifeboat_protocol::member::PlacedMember;
+use lifeboat_protocol::member::MemberDirectoryState;
 
 #[derive(Clone, Debug)]
 pub struct PlacedData {
@@ -38,13 +38,13 @@ impl PlacedData {
         [placed, aside].map(|paths| paths.into_iter().flatten().collect())
     }
 
-    pub fn member(&self) -> Result<PlacedMember, DataVolumeError> {
+    pub fn member(&self) -> Result<MemberDirectoryState, DataVolumeError> {
         if inode_number(&self.place.member())?.is_none() {
-            return Ok(PlacedMember::Nothing);
+            return Ok(MemberDirectoryState::Nothing);
         }
         let wal = self.place.wal();
         let head = read_wal_head(&wal).map_err(DataVolumeError::disk("read", &wal))?;
-        Ok(head.map_or(PlacedMember::Unreadable, |head| PlacedMember::Of(EtcdMemberId(head.node_id))))
+        Ok(head.map_or(MemberDirectoryState::Unreadable, |head| MemberDirectoryState::Of(EtcdMemberId(head.node_id))))
     }
 
     /// Moves the data out of the way, whole. What was moved there before is the old data, and stays.
@@ -104,9 +104,9 @@ mod tests {
         };
         fill("old");
         std::fs::create_dir_all(data.directory.root()).unwrap();
-        assert_eq!(data.member().unwrap(), PlacedMember::Unreadable);
+        assert_eq!(data.member().unwrap(), MemberDirectoryState::Unreadable);
         data.move_aside().unwrap();
-        assert_eq!(data.member().unwrap(), PlacedMember::Nothing);
+        assert_eq!(data.member().unwrap(), MemberDirectoryState::Nothing);
         fill("left");
         data.move_aside().unwrap();
         let wal_aside = data.wal_aside.clone().unwrap();

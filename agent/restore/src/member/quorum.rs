@@ -9,9 +9,9 @@ use etcd_client::{Compare, CompareOp, GetOptions, PutOptions, Txn, TxnOp, TxnOpR
 use lifeboat_etcd::client::{EtcdEndpoint, MemberClient, TlsFiles};
 use lifeboat_etcd::error::EtcdError;
 use lifeboat_etcd::hash_kv::{MemberHashError, fetch_hash, time_to_hash};
-use lifeboat_etcd::status::{ClusterMember, MemberStatus, fetch_member};
+use lifeboat_etcd::status::{Member, MemberStatus, fetch_member};
 
-use super::decision::{ClusterReport, OtherMemberReport};
+use super::decision::{ClusterReport, PeerHealthReport};
 
 /// The key of the lock: beside Kubernetes' own prefix, gone with its lease.
 const LOCK: &str = "lifeboat/reinitialize";
@@ -118,7 +118,7 @@ impl QuorumClient {
             let examined = self.examine(member, &status).await;
             db_size = db_size.max(examined.as_ref().copied().unwrap_or(0));
             is_heard |= examined.is_ok();
-            others.push(OtherMemberReport { id: member.id, name: member.name.clone(), complaint: examined.err() });
+            others.push(PeerHealthReport { id: member.id, name: member.name.clone(), complaint: examined.err() });
         }
         Ok(ClusterReport {
             id: status.cluster_id,
@@ -148,7 +148,7 @@ impl QuorumClient {
     }
 
     /// The size of a member's database, if it is healthy in the same cluster under the same leader.
-    async fn examine(&self, member: &ClusterMember, seen: &MemberStatus) -> Result<u64, String> {
+    async fn examine(&self, member: &Member, seen: &MemberStatus) -> Result<u64, String> {
         let mut words = "it tells no client URL".to_owned();
         for url in &member.client_urls {
             match self.linearizable(url).await {
@@ -201,13 +201,13 @@ impl QuorumClient {
     }
 }
 
-fn is_own(member: Option<&ClusterMember>, own_urls: &[String]) -> bool {
+fn is_own(member: Option<&Member>, own_urls: &[String]) -> bool {
     member.is_some_and(|member| super::decision::own_entry(std::slice::from_ref(member), own_urls).is_some())
 }
 
 /// Hands the lead of the cluster to another member, where this one has it. Asked while it still runs; a failure costs
 /// an election, no more.
-pub async fn hand_on_lead(own: &MemberClient) {
+pub async fn transfer_leadership(own: &MemberClient) {
     let Ok(status) = fetch_member(own).await else { return };
     let next = status.members.iter().find(|member| member.id != status.member_id && !member.is_learner);
     if let (true, Some(next)) = (status.is_leader(), next) {
@@ -231,7 +231,7 @@ pub async fn is_equal(
     Ok((here.pair == there.pair).then_some(here.hash == there.hash))
 }
 
-pub fn client_urls(members: &[ClusterMember], own_urls: &[String]) -> Vec<String> {
+pub fn client_urls(members: &[Member], own_urls: &[String]) -> Vec<String> {
     let others = members.iter().filter(|member| !is_own(Some(member), own_urls));
     let urls: BTreeSet<&String> = others.flat_map(|member| &member.client_urls).collect();
     urls.into_iter().cloned().collect()

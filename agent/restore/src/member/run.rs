@@ -18,14 +18,15 @@ use lifeboat_master::host::crashsafe;
 use lifeboat_master::node::NodeArguments;
 use lifeboat_process::logging::{LogArguments, start_logging};
 use lifeboat_protocol::member::{
-    MemberEffect, MemberEtcd, MemberHost, MemberLedger, MemberLock, MemberNext, MemberSeen, PlacedMember, decide_member,
+    MemberDirectoryState, MemberEffect, MemberEtcd, MemberHost, MemberLedger, MemberLock, MemberNext, MemberSeen,
+    decide_member,
 };
 use tokio_util::sync::CancellationToken;
 
 use super::control::EtcdControl;
-use super::others::{OtherMembers, OthersReport};
+use super::membership::{MembershipClient, MembershipReport};
 use super::placed_data::PlacedData;
-use super::quorum::hand_on_lead;
+use super::quorum::transfer_leadership;
 use super::safety_snapshot::take_snapshot;
 use super::static_pods::StaticPodControl;
 use crate::host_restores::HostRestoreError;
@@ -33,7 +34,7 @@ use crate::host_restores::administrator::{CANCEL, ExecutorProgress};
 use crate::host_restores::executor_files::ExecutorFiles;
 use crate::host_restores::launch::{ExecutorKind, launch_executor, notify_ready, remove_unit};
 use crate::host_restores::local_status::find_open;
-use crate::host_restores::site::find_site;
+use crate::host_restores::restore_host::discover_restore_host;
 
 const LOOK_AGAIN: Duration = Duration::from_millis(500);
 const TRY_AGAIN: Duration = Duration::from_secs(2);
@@ -57,7 +58,7 @@ pub struct RunMemberArguments {
 pub async fn run(arguments: RunMemberArguments, cancel: &CancellationToken) -> Result<(), HostRestoreError> {
     let RunMemberArguments { restore: id, site } = arguments;
     let _ = start_logging(&LogArguments { log_format: None, log_level: "info".to_owned() });
-    let site = find_site(site).await?;
+    let site = discover_restore_host(site).await?;
     site.need_static_pods()?;
     let data = PlacedData::of(&site.place, &id);
     let directory = data.directory.clone();
@@ -78,7 +79,7 @@ pub async fn run(arguments: RunMemberArguments, cancel: &CancellationToken) -> R
 
 pub async fn launch_here(arguments: RunMemberArguments) -> Result<(), HostRestoreError> {
     let RunMemberArguments { restore, site } = arguments;
-    launch_executor(&find_site(site).await?, ExecutorKind::Member, &restore).await
+    launch_executor(&discover_restore_host(site).await?, ExecutorKind::Member, &restore).await
 }
 
 pub struct MemberRun<'s, C> {
@@ -86,7 +87,7 @@ pub struct MemberRun<'s, C> {
     asked: MemberRunRequest,
     control: C,
     own: EtcdEndpoint,
-    others: OtherMembers,
+    others: MembershipClient,
     journal: JournalFile<MemberRecord>,
     ledger: MemberLedger,
     /// Time that the run had taken when this executor began, and when that was.
@@ -100,7 +101,7 @@ pub struct MemberRun<'s, C> {
 }
 
 struct MemberObservation {
-    sight: OthersReport,
+    sight: MembershipReport,
     lock: MemberLock,
     host: MemberHost,
     called_off: Option<String>,
@@ -124,7 +125,7 @@ impl<'s, C: EtcdControl> MemberRun<'s, C> {
         let spent = journal.entries().last().map_or(0, |entry| entry.elapsed_millis);
         Self {
             id,
-            others: OtherMembers::new(own, asked.endpoints.clone(), &control.data().place.own),
+            others: MembershipClient::new(own, asked.endpoints.clone(), &control.data().place.own),
             own: own.clone(),
             control,
             asked,
@@ -285,8 +286,8 @@ impl<'s, C: EtcdControl> MemberRun<'s, C> {
         status.is_ok_and(|status| status.is_leader() && status.cluster_id.to_string() == self.asked.cluster_id)
     }
 
-    async fn compare(&self, sight: &OthersReport, etcd: MemberEtcd, placed: PlacedMember) -> Option<bool> {
-        let is_new = self.ledger.started.is_some() && placed == PlacedMember::Of(self.ledger.started?);
+    async fn compare(&self, sight: &MembershipReport, etcd: MemberEtcd, placed: MemberDirectoryState) -> Option<bool> {
+        let is_new = self.ledger.started.is_some() && placed == MemberDirectoryState::Of(self.ledger.started?);
         let (_, is_learner) = sight.entry()?;
         if !is_new || is_learner || self.ledger.rejoined || etcd == MemberEtcd::Stopped {
             return None;
@@ -334,7 +335,7 @@ impl<'s, C: EtcdControl> MemberRun<'s, C> {
             MemberEffect::MoveLeader => {
                 self.handed_on = true;
                 if let Some(own) = self.own_client().await {
-                    hand_on_lead(&own).await;
+                    transfer_leadership(&own).await;
                 }
                 Ok(())
             }

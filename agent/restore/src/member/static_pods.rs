@@ -8,14 +8,14 @@ use lifeboat_master::control_plane::processes::{RunningPrograms, end_on_thread};
 use lifeboat_master::control_plane::services::ServiceManager;
 use lifeboat_master::data_volume::layout::PRIVATE;
 use lifeboat_master::host::crashsafe;
-use lifeboat_protocol::member::{MemberEtcd, PlacedMember};
+use lifeboat_protocol::member::{MemberDirectoryState, MemberEtcd};
 use lifeboat_protocol::next::EtcdClients;
 
 use super::control::EtcdControl;
-use super::manifest::{joining_manifest, kept_from_beginning};
+use super::manifest::{joining_manifest, with_existing_cluster_state};
 use super::placed_data::PlacedData;
 use crate::host_control::programs::ProgramFinder;
-use crate::host_restores::site::RestoreHost;
+use crate::host_restores::restore_host::RestoreHost;
 
 /// An API server drains its connections for half a minute; one that does not listen any more serves nobody.
 const CLIENT_PATIENCE: Duration = Duration::from_secs(40);
@@ -111,9 +111,9 @@ impl EtcdControl for StaticPodControl {
         if !self.pods.is_saved() {
             return Ok(());
         }
-        if self.data.member().map_err(words)? == PlacedMember::Nothing {
+        if self.data.member().map_err(words)? == MemberDirectoryState::Nothing {
             let text = self.pods.etcd().map_err(words)?;
-            self.pods.put_etcd(&kept_from_beginning(&text)?).map_err(words)?;
+            self.pods.put_etcd(&with_existing_cluster_state(&text)?).map_err(words)?;
         }
         let had_etcd = self.pods.has_own_etcd().map_err(words)?;
         self.pods.start_all().map_err(words)?;

@@ -4,7 +4,7 @@
 use lifeboat_crds::finding::FindingKind;
 use lifeboat_crds::restore::{Finding, MemberPlan, MemberReport, PlannedMember};
 use lifeboat_crds::{NodeName, Quantity};
-use lifeboat_etcd::status::{ClusterMember, MemberStatus, fetch_member};
+use lifeboat_etcd::status::{Member, MemberStatus, fetch_member};
 use lifeboat_master::control_plane::kubelet::find_kubelet_obstacle;
 use lifeboat_master::data_volume::directories::check_data_movable;
 use lifeboat_master::data_volume::layout::EtcdDirectories;
@@ -15,7 +15,7 @@ use lifeboat_master::node::LocalMaster;
 
 use super::manifest::joining_manifest;
 use crate::host_restores::under_way::refuse_while_busy;
-use crate::member::decision::{ClusterReport, OtherMemberReport, check_alarms, check_leaving, own_entry};
+use crate::member::decision::{ClusterReport, PeerHealthReport, check_alarms, check_leaving, own_entry};
 use crate::member::quorum::{QuorumClient, find_endpoints};
 
 /// What to do where no other member is heard, which need not mean that they are down.
@@ -40,7 +40,7 @@ pub struct MemberSurvey {
 }
 
 /// Looks around. `known` are client URLs of other members that somebody told.
-pub async fn look_around(node: &LocalMaster, place: &EtcdDirectories, known: Vec<String>) -> MemberSurvey {
+pub async fn survey_member(node: &LocalMaster, place: &EtcdDirectories, known: Vec<String>) -> MemberSurvey {
     let urls = &place.own.peer_urls;
     let endpoints = find_endpoints(node.view.endpoint.as_ref(), &node.discovery().initial_cluster, urls, known).await;
     let own = match node.client().await {
@@ -53,7 +53,7 @@ pub async fn look_around(node: &LocalMaster, place: &EtcdDirectories, known: Vec
     };
     let size = cluster.as_ref().ok().map(|cluster| cluster.db_size);
     let is_held = !matches!(GuardDirectory::below(&node.state_dir).held(), Ok(None));
-    let unable = match (node.is_obeyed(), is_held) {
+    let unable = match (node.reads_control_files(), is_held) {
         (true, _) => None,
         (false, true) => Some(
             "lifeboat-guard holds this master (`lifeboat etcd status` says why): `lifeboat etcd-pod install --endpoint \
@@ -88,7 +88,7 @@ fn try_manifest(node: &LocalMaster) -> Option<String> {
 }
 
 impl MemberSurvey {
-    fn entry(&self, place: &EtcdDirectories) -> Option<&ClusterMember> {
+    fn entry(&self, place: &EtcdDirectories) -> Option<&Member> {
         own_entry(&self.cluster.as_ref().ok()?.members, &place.own.peer_urls)
     }
 
@@ -100,7 +100,7 @@ impl MemberSurvey {
             Err(words) => find(FindingKind::NoQuorum, words),
             Ok(cluster) => {
                 let is_unsettled =
-                    |member: &ClusterMember| Some(member.id) != own && (member.is_learner || member.name.is_empty());
+                    |member: &Member| Some(member.id) != own && (member.is_learner || member.name.is_empty());
                 let kind = if cluster.members.iter().any(is_unsettled) {
                     FindingKind::MemberNotSettled
                 } else {
@@ -114,7 +114,7 @@ impl MemberSurvey {
                 }
                 let namesake =
                     cluster.members.iter().find(|member| member.name == place.own.name && Some(member.id) != own);
-                if let Some(ClusterMember { id, peer_urls, .. }) = namesake {
+                if let Some(Member { id, peer_urls, .. }) = namesake {
                     let words = format!(
                         "etcd lists {} as {id} at {}, and its manifest says {}: remove that member first (`etcdctl \
                          member remove {id}`)",
@@ -161,7 +161,7 @@ impl MemberSurvey {
     fn may_vouch(&self, place: &EtcdDirectories) -> bool {
         let Ok(cluster) = &self.cluster else { return !self.endpoints.is_empty() };
         let others =
-            cluster.others.iter().map(|witness| OtherMemberReport { complaint: None, ..witness.clone() }).collect();
+            cluster.others.iter().map(|witness| PeerHealthReport { complaint: None, ..witness.clone() }).collect();
         let own = self.entry(place).map(|member| member.id);
         !cluster.is_heard && check_leaving(&ClusterReport { others, ..cluster.clone() }, own).is_ok()
     }
@@ -221,13 +221,13 @@ impl MemberSurvey {
 #[cfg(test)]
 mod tests {
     use lifeboat_etcd::status::{EtcdAlarm, EtcdMemberId};
-    use lifeboat_master::data_volume::layout::OwnMember;
+    use lifeboat_master::data_volume::layout::MemberAddress;
 
     use super::*;
     use crate::member::decision::tests::cluster;
 
     fn place() -> EtcdDirectories {
-        let own = OwnMember { name: "m1".into(), peer_urls: vec!["https://10.0.0.1:2380".into()] };
+        let own = MemberAddress { name: "m1".into(), peer_urls: vec!["https://10.0.0.1:2380".into()] };
         EtcdDirectories { volume: "/x".into(), data_dir: "/x".into(), wal_dir: None, own }
     }
 

@@ -54,7 +54,7 @@ async fn count(
 ) -> Result<(SnapshotChanges, Option<Finding>), String> {
     let key = layout::data(&manifest.cluster.uid, &manifest.backup_id, &manifest.data);
     let key = ObjectKey::parse(key).map_err(|error| error.to_string())?;
-    let target = FetchTarget::new(path, manifest).map_err(|error| error.to_string())?.for_now();
+    let target = FetchTarget::new(path, manifest).map_err(|error| error.to_string())?.temporary();
     let wanted = FetchOptions { target: Some(target), identities };
     prove_archive(store.as_ref(), &key, manifest, wanted, cancel).await.map_err(|error| error.to_string())?;
     let (path, prefix) = (path.to_owned(), prefix.to_owned());

@@ -19,7 +19,7 @@ use lifeboat_crds::restore::NodeProgress;
 use lifeboat_crds::{API_VERSION, ConditionType, EtcdBackupLocation, EtcdRestore, Task};
 use lifeboat_executor::SealOutcome;
 use lifeboat_master::host::guard_directory::GuardDirectory;
-use lifeboat_process::api_error::watch_words;
+use lifeboat_process::api_error::describe_watch_error;
 use lifeboat_process::watch_backoff::watch_backoff;
 use lifeboat_protocol::start::SealRefusal;
 use serde_json::json;
@@ -32,11 +32,11 @@ use crate::cluster::locations::cached_locations;
 use crate::cluster::request::keep_request;
 use crate::cluster::sealing::look_for_order;
 use crate::host_restores::HostRestoreError;
-use crate::host_restores::administrator::{CANCEL, leave_wish};
+use crate::host_restores::administrator::{CANCEL, write_administrator_request};
 use crate::host_restores::executor_files::ExecutorFiles;
 use crate::host_restores::launch::{ExecutorKind, launch_executor};
 use crate::host_restores::local_status::{LocalRestoreStatus, local_restores};
-use crate::host_restores::site::RestoreHost;
+use crate::host_restores::restore_host::RestoreHost;
 
 const OFTEN: Duration = Duration::from_secs(2);
 const SELDOM: Duration = Duration::from_secs(10);
@@ -127,7 +127,7 @@ fn to_be_run(here: &[LocalRestoreStatus]) -> Vec<&LocalRestoreStatus> {
 
 impl RestoreFollower {
     pub fn new(restorer: RestoreAgent, client: Client, reporter: &StatusReporter) -> Self {
-        let reporter = reporter.as_another("progress");
+        let reporter = reporter.with_manager("progress");
         let (said, listed) = (BTreeMap::new(), BTreeMap::new());
         Self {
             restorer,
@@ -164,7 +164,7 @@ impl RestoreFollower {
                     }
                     Some(Err(error)) => {
                         self.is_away = true;
-                        tracing::debug!(error = watch_words(&error), "the watch of EtcdRestores is begun again");
+                        tracing::debug!(error = describe_watch_error(&error), "the watch of EtcdRestores restarts");
                     }
                     None => return,
                 },
@@ -358,7 +358,7 @@ impl RestoreFollower {
                 if standing.outcome.is_none() && !is_reachable {
                     // Killed between sealing and setting off.
                     let locations = self.restorer.locations(request).await?;
-                    self.restorer.set_off(site, request, &locations).await?;
+                    self.restorer.start_executor(site, request, &locations).await?;
                 }
                 self.tell(request.restore, progress_of(&self.restorer.node, standing)).await;
             }
@@ -387,7 +387,7 @@ impl RestoreFollower {
         match look_for_order(site, (&store, &self.restorer.cluster_uid), None).await? {
             SealOutcome::Sealed(found, _) | SealOutcome::Ignored(found, SealRefusal::Known) if found == *id => {
                 tracing::info!(restore = request.name(), restore_id = %id, "joined");
-                self.restorer.set_off(site, request, &locations).await
+                self.restorer.start_executor(site, request, &locations).await
             }
             SealOutcome::Ignored(found, reason) => {
                 tracing::info!(restore_id = %found, %reason, "this master takes no part");
@@ -430,7 +430,7 @@ impl RestoreFollower {
             if is_called_off(found, order.request.attempt, was_seen) && !standing.directory.root().join(CANCEL).exists()
             {
                 tracing::info!(restore = order.request.name, "called off");
-                leave_wish(standing.directory.root(), CANCEL).map_err(HostRestoreError::from)?;
+                write_administrator_request(standing.directory.root(), CANCEL).map_err(HostRestoreError::from)?;
             }
         }
         Ok(())

@@ -19,7 +19,7 @@ impl RestoreAgent {
             directory.want(&GuardRequest { cluster: self.cluster_uid.clone(), by: GuardRequester::Agent })?;
         }
         directory.beat(Timestamp::now())?;
-        if self.host.program_elsewhere().is_some() {
+        if self.host.host_program().is_some() {
             return run_on_host(&self.host, &["restore", "guard", "launch"]).await;
         }
         install_guard(&self.host).await.map(drop)

@@ -14,7 +14,7 @@ use lifeboat_crds::finding::FindingKind;
 use lifeboat_crds::restore::{AffectedVolumes, Finding, ListedMember, PlanReport, SafetyBackup};
 use lifeboat_crds::signing::SignatureState;
 use lifeboat_crds::{BackupId, EtcdBackupLocation, Reason, label};
-use lifeboat_etcd::status::{ClusterMember, MemberStatus, fetch_member};
+use lifeboat_etcd::status::{Member, MemberStatus, fetch_member};
 use lifeboat_master::host::fingerprint::read_fingerprints;
 use lifeboat_storage::ObjectStore;
 use tokio_util::sync::CancellationToken;
@@ -25,7 +25,7 @@ use super::{PATIENCE, PlannedRequest, RestoreAgent, RestoreTaskError};
 use crate::cluster::findings::{InspectionFacts, RequestForm, plan_findings, plan_report, refused_safety};
 use crate::cluster::safety::{find_refusal_of_etcd, find_refusal_of_location};
 use crate::host_restores::HostRestoreError;
-use crate::host_restores::site::RestoreHost;
+use crate::host_restores::restore_host::RestoreHost;
 use crate::host_restores::under_way::refuse_while_something_waits;
 
 impl RestoreAgent {
@@ -50,7 +50,7 @@ impl RestoreAgent {
         };
         let (root, files) = (site.node.options.root.clone(), site.node.discovery().api_server.clone());
         let fingerprints = tokio::task::spawn_blocking(move || read_fingerprints(&root, &files)).await;
-        let members: Vec<ListedMember> = live.members.iter().map(ClusterMember::listed).collect();
+        let members: Vec<ListedMember> = live.members.iter().map(Member::listed).collect();
         let mut all = plan_findings(&InspectionFacts {
             form: RequestForm::Object,
             cluster,
@@ -68,7 +68,7 @@ impl RestoreAgent {
         all.extend(busy.map(|error| Finding::new(FindingKind::MasterBusy, error.to_string())));
         let unreachable = used.iter().find_map(|location| needs_api(location, |name| std::env::var_os(name).is_some()));
         all.extend(unreachable.map(|words| Finding::new(FindingKind::NeedsApi, words)));
-        all.extend(self.find_out_of_reach(&used).await);
+        all.extend(self.unreachable_findings(&used).await);
         // By a kind that every operator knows: an unknown one would block the restore.
         let not_covered = site.node.discovery().not_covered.iter();
         all.extend(not_covered.map(|words| Finding::new(FindingKind::NotCompared, words)));

@@ -18,8 +18,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::{RestoreAgent, RestoreTaskError};
 use crate::member::beginning::{MemberRunAuthor, begin_member_run, check_member_run};
-use crate::member::command::{answer_to_command, forget_answer, give_command, is_given, see_voting};
-use crate::member::survey::look_around;
+use crate::member::command::{answer_to_command, forget_answer, is_given, wait_until_voting, write_command};
+use crate::member::survey::survey_member;
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// Within which a member votes after another pod than Lifeboat's has answered.
@@ -39,7 +39,7 @@ impl RestoreAgent {
     pub async fn inspect_member(&self) -> Result<MemberReport, RestoreTaskError> {
         let node = LocalMaster::discover(self.host.clone()).await.map_err(refused)?;
         let place = node.place().map_err(refused)?;
-        let survey = look_around(&node, &place, self.known_endpoints().await).await;
+        let survey = survey_member(&node, &place, self.known_endpoints().await).await;
         Ok(survey.report(&self.node, &node, &place))
     }
 
@@ -67,7 +67,7 @@ impl RestoreAgent {
         let id = RestoreId::new(asker.namespace, asker.name, asker.attempt, nonce);
         let is_approved = is_approved(&self.namespace, restore, &plan);
         let node = LocalMaster::discover(self.host.clone()).await.map_err(refused)?;
-        let directory = if node.is_obeyed() {
+        let directory = if node.reads_control_files() {
             let place = node.place().map_err(refused)?;
             let directory = MemberRunDirectory::of(&place.own_directory(), &id);
             check_approval(&directory, is_approved)?;
@@ -109,7 +109,7 @@ impl RestoreAgent {
         let asked = match directory.asked().map_err(refused)? {
             Some(asked) => asked,
             None => {
-                let survey = look_around(node, place, self.known_endpoints().await).await;
+                let survey = survey_member(node, place, self.known_endpoints().await).await;
                 let asked = check_member_run(&survey, place, asker, true)?;
                 // Whatever is found from here on is the answer to this command. Nobody waits for another: that would
                 // keep this one from being begun.
@@ -119,11 +119,11 @@ impl RestoreAgent {
             }
         };
         // Whoever was killed in between has given it, or has not: an answer tells.
-        if !directory.was_given() && !place.command_result().exists() {
-            if !give_command(place, &asked.endpoints).map_err(refused)? {
+        if !directory.was_command_written() && !place.command_result().exists() {
+            if !write_command(place, &asked.endpoints).map_err(refused)? {
                 tracing::info!("a command is there already; its answer is waited for");
             }
-            directory.note_given().map_err(refused)?;
+            directory.note_command_written().map_err(refused)?;
         }
         while directory.end().map_err(refused)?.is_none() {
             let Some(answer) = answer_to_command(place, asked.time) else {
@@ -141,7 +141,9 @@ impl RestoreAgent {
                 CommandOutcome::Done => true,
                 CommandOutcome::Refused | CommandOutcome::Failed | CommandOutcome::Running => false,
                 // Nothing else tells what another pod's words mean.
-                CommandOutcome::Answered => see_voting(node, Instant::now() + VOTES_WITHIN, cancel).await.is_ok(),
+                CommandOutcome::Answered => {
+                    wait_until_voting(node, Instant::now() + VOTES_WITHIN, cancel).await.is_ok()
+                }
             };
             if cancel.is_cancelled() {
                 return Err(stopped());

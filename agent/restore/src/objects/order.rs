@@ -11,13 +11,13 @@ use lifeboat_executor::{OrderDraft, StartedRestore, start_restore};
 use lifeboat_master::host::highest_revision::HighestRevision;
 
 use super::{PlannedRequest, RestoreAgent, RestoreTaskError};
-use crate::cluster::begin::{ExecutorProvisions, set_off};
-use crate::cluster::keys::{HostRestoreKeys, draw_key};
+use crate::cluster::begin::{ExecutorInputs, start_executor};
+use crate::cluster::keys::{HostRestoreKeys, new_restore_key};
 use crate::cluster::order::{OrderInput, compose_order};
-use crate::cluster::sealing::{look_at_etcd, placed_cluster, seal_here};
+use crate::cluster::sealing::{fetch_serving_status, placed_cluster, seal_here};
 use crate::host_restores::HostRestoreError;
-use crate::host_restores::local_status::standing_of;
-use crate::host_restores::site::RestoreHost;
+use crate::host_restores::local_status::read_local_status;
+use crate::host_restores::restore_host::RestoreHost;
 use crate::host_restores::under_way::refuse_while_something_waits;
 
 impl RestoreAgent {
@@ -29,13 +29,13 @@ impl RestoreAgent {
             // This process, or another one before it, was here: what is sealed goes on.
             let order = directory.read_order_alone().map_err(HostRestoreError::from)?;
             let locations = self.locations(request).await?;
-            self.set_off(&site, request, &locations).await?;
+            self.start_executor(&site, request, &locations).await?;
             return Ok(report(&order));
         }
         refuse_while_something_waits(&site.place)?;
         let locations = self.locations(request).await?;
         let store = self.meet(&locations).await?;
-        let live = look_at_etcd(&site).await;
+        let live = fetch_serving_status(&site).await;
         let members = self.opener.fetch_members().await?;
         let own_highest = HighestRevision::load(&site.node.state_dir).ok().and_then(|highest| highest.get());
         let seen = members.iter().filter_map(highest_seen);
@@ -70,7 +70,7 @@ impl RestoreAgent {
             ));
         };
         let own = HostRestoreKeys { lifeboat: site.lifeboat(), entered: None, signer: Some(signer.clone()) };
-        let draft = OrderDraft { key: draw_key(Some(signer), &order), order };
+        let draft = OrderDraft { key: new_restore_key(Some(signer), &order), order };
         let started = start_restore(&site.lifeboat(), &store, &draft, Some(signer), (&keys.known, &own)).await;
         let StartedRestore { restore_id, .. } = started.map_err(HostRestoreError::from)?;
         tracing::info!(restore = request.name(), %restore_id, "ordered");
@@ -84,7 +84,7 @@ impl RestoreAgent {
                 ));
             }
             Ok(_) => {
-                if let Err(error) = self.set_off(&site, request, &locations).await {
+                if let Err(error) = self.start_executor(&site, request, &locations).await {
                     tracing::warn!(%error, "the executor is started later");
                 }
             }
@@ -95,7 +95,7 @@ impl RestoreAgent {
 
     /// Starts the executor of what is sealed here, with everything that it needs; nothing where it is over.
     /// After an error nothing was stopped.
-    pub async fn set_off(
+    pub async fn start_executor(
         &self,
         site: &RestoreHost,
         request: &PlannedRequest<'_>,
@@ -103,7 +103,7 @@ impl RestoreAgent {
     ) -> Result<(), RestoreTaskError> {
         let _turn = self.turn.lock().await;
         let id = request.id(&self.namespace);
-        if standing_of(&site.restore(&id), &id)?.outcome.is_some() {
+        if read_local_status(&site.restore(&id), &id)?.outcome.is_some() {
             return Ok(());
         }
         let meeting = self.portable(&locations.meeting).await?;
@@ -120,7 +120,7 @@ impl RestoreAgent {
             identity => identity?,
         };
         let (request, source) = (Some(&request.restore.spec), source.as_deref());
-        Ok(set_off(site, &id, ExecutorProvisions { request, meeting: &meeting, source, identity }).await?)
+        Ok(start_executor(site, &id, ExecutorInputs { request, meeting: &meeting, source, identity }).await?)
     }
 }
 

@@ -14,7 +14,7 @@ use lifeboat_protocol::Phase;
 use crate::cluster::plan::NAMESPACE as HOST;
 use crate::cluster::request::read_request;
 use crate::host_restores::administrator::ExecutorProgress;
-use crate::host_restores::local_status::{LocalRestoreStatus, newest_first, standing_of};
+use crate::host_restores::local_status::{LocalRestoreStatus, newest_first, read_local_status};
 
 /// How far a master is, for `status.nodes`. Times are those of what the executor said, so that nothing new is nothing
 /// to write.
@@ -71,7 +71,7 @@ pub fn read_history(lifeboat: &Path) -> RestoreHistory {
         // Of one that has ended, its end.
         let written = std::fs::metadata(directory.journal()).and_then(|meta| meta.modified()).ok()?;
         let time = whole_seconds(Timestamp::try_from(written).ok()?);
-        let standing = standing_of(&directory, &id).ok()?;
+        let standing = read_local_status(&directory, &id).ok()?;
         is_followed |= standing.outcome.is_none();
         let rewinds = |phase| matches!(phase, Phase::Serving | Phase::InDoubt | Phase::Obeying(Verdict::Commit));
         is_rewinding |= standing.step.is_some_and(rewinds);

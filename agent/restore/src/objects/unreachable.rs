@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use lifeboat_archives::location::LocationError;
-use lifeboat_archives::location::mark::see_mark;
+use lifeboat_archives::location::mark::peek_mark;
 use lifeboat_crds::EtcdBackupLocation;
 use lifeboat_crds::finding::FindingKind;
 use lifeboat_crds::member::UnreachableLocation;
 use lifeboat_crds::restore::Finding;
 
 use super::RestoreAgent;
-use crate::cluster::locations::kept_file;
-use crate::host_restores::preflight::ask_host;
+use crate::cluster::locations::cached_location_path;
+use crate::host_restores::preflight::preflight_on_host;
 
 const LONGEST: usize = 800;
 
@@ -69,14 +69,14 @@ impl RestoreAgent {
     pub async fn try_from_host(&self, locations: &[&EtcdBackupLocation]) -> Vec<UnreachableLocation> {
         let named = locations.iter().filter_map(|location| Some((location.metadata.name.as_deref()?, *location)));
         let tried: Vec<(&str, &EtcdBackupLocation, _)> = named
-            .map(|(name, location)| (name, location, kept_file(&self.host.state_dir, name)))
+            .map(|(name, location)| (name, location, cached_location_path(&self.host.state_dir, name)))
             .filter(|(_, _, file)| file.exists())
             .collect();
         if tried.is_empty() {
             return Vec::new();
         }
         let files: Vec<_> = tried.iter().map(|(_, _, file)| file.clone()).collect();
-        let seen = ask_host(&self.host, &self.cluster_uid, &files).await;
+        let seen = preflight_on_host(&self.host, &self.cluster_uid, &files).await;
         let mut found = Vec::new();
         for (index, (name, location, _)) in tried.into_iter().enumerate() {
             // A store that does not answer this pod either is no matter of the host.
@@ -94,10 +94,10 @@ impl RestoreAgent {
 
     async fn own_mark(&self, location: &EtcdBackupLocation) -> Result<Option<String>, LocationError> {
         let store = self.opener.open(&location.spec).await?;
-        Ok(see_mark(store.as_ref(), location, &self.cluster_uid).await?)
+        Ok(peek_mark(store.as_ref(), location, &self.cluster_uid).await?)
     }
 
-    pub async fn find_out_of_reach(&self, locations: &[&EtcdBackupLocation]) -> Vec<Finding> {
+    pub async fn unreachable_findings(&self, locations: &[&EtcdBackupLocation]) -> Vec<Finding> {
         let found = self.try_from_host(locations).await;
         let finding = |location: UnreachableLocation| {
             Finding::new(FindingKind::NeedsApi, format!("{}: {}", self.node, location.message))

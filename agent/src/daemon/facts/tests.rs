@@ -1,6 +1,6 @@
 //! Facts from what was read, and what makes a member no source of backups.
 
-use lifeboat_etcd::status::{ClusterMember, EtcdAlarm, EtcdClusterId, EtcdMemberId};
+use lifeboat_etcd::status::{EtcdAlarm, EtcdClusterId, EtcdMemberId, Member};
 use lifeboat_master::host::discovery::Platform;
 
 use super::*;
@@ -36,7 +36,7 @@ fn status() -> MemberStatus {
         quota: Some(8 << 30),
         alarms: vec![],
         errors: vec![],
-        members: vec![ClusterMember {
+        members: vec![Member {
             id: EtcdMemberId(1),
             name: "m1".into(),
             peer_urls: vec![],

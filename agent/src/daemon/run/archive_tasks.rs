@@ -10,18 +10,18 @@ use jiff::Timestamp;
 use kube::ResourceExt;
 use lifeboat_archives::archive::progress::{TaskProgress, TaskStage};
 use lifeboat_archives::archive_tasks::{
-    ArchiveDeletion, ArchiveHandle, ArchiveTaskError, delete_archive, remove_pin, see_remaining, verify_archive,
-    write_pin,
+    ArchiveDeletion, ArchiveHandle, ArchiveTaskError, check_remaining_archive, delete_archive, remove_pin,
+    verify_archive, write_pin,
 };
 use lifeboat_archives::backup::BackupRunner;
 use lifeboat_archives::keyring::Keyring;
 use lifeboat_archives::location::LocationOpener;
 use lifeboat_archives::location::mark::check_directory;
-use lifeboat_archives::location::ownership::Ownership;
+use lifeboat_archives::location::ownership::OwnershipChecker;
 use lifeboat_crds::backup::{BackupResult, DeletionFacts, ExpiryDecision, PinFacts};
 use lifeboat_crds::location::AccessMode;
 use lifeboat_crds::{BackupId, EtcdBackup, NodeName, Time, label};
-use lifeboat_decisions::retention::{is_asked_to_go, is_remaining, is_void, last_restore};
+use lifeboat_decisions::retention::{is_deletion_requested, is_remaining, is_void, last_restore};
 use lifeboat_master::host::files::{HostOptions, read_host};
 use lifeboat_master::host::identity::HostId;
 use lifeboat_storage::ObjectStore;
@@ -217,7 +217,7 @@ impl ArchiveTaskRunner {
         } else {
             self.place(&found, LocationAccess::Read, cancel).await?
         };
-        see_remaining(name, &place).await
+        check_remaining_archive(name, &place).await
     }
 
     /// The object as it is now, if it is still the one, and the work still ours.
@@ -256,7 +256,7 @@ impl ArchiveTaskRunner {
             LocationAccess::Read => {}
             LocationAccess::Write => {
                 let (store, cluster, me) = (store.as_ref(), self.cluster_uid.as_str(), &self.host_id);
-                Ownership { store, cluster, me, patience: OWNER_PATIENCE, cancel }.check().await?;
+                OwnershipChecker { store, cluster, me, patience: OWNER_PATIENCE, cancel }.check().await?;
             }
         }
         let known = self.keyring.current().await.known;
@@ -307,7 +307,7 @@ fn deletion_of(
         return Err(ArchiveTaskError::NotAsked);
     }
     let expiry = backup.status.as_ref().and_then(|status| status.expiry.as_ref());
-    let (is_void, by, reasons, remaining) = if is_asked_to_go(backup) {
+    let (is_void, by, reasons, remaining) = if is_deletion_requested(backup) {
         let by = format!("annotation {} on EtcdBackup {}", label::DELETE_ARCHIVE, backup.name_any());
         (false, by, Vec::new(), Vec::new())
     } else {

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use lifeboat_archives::archives::{fetched_manifest, leave_manifest};
+use lifeboat_archives::archives::{fetched_manifest, write_manifest_beside};
 use lifeboat_crds::manifest::ManifestMember;
 use lifeboat_etcd::server::{RealEtcd, program};
 use lifeboat_ports::free_port;
@@ -140,7 +140,7 @@ async fn the_manifest_of_a_fetched_archive_names_the_masters_of_its_file() {
     };
     let ids = ["6ec5b83a08746514", "70bfda0d63441201", "272160fa87e4dff5"];
     manifest.cluster.members = masters.iter().zip(ids).map(member).collect();
-    leave_manifest(&file, &manifest).unwrap();
+    write_manifest_beside(&file, &manifest).unwrap();
     let (code, words) = first.restore(&file, &[]).await;
     assert_eq!(code, 0, "{words}");
     let order = file.with_added_extension("order");

@@ -7,11 +7,11 @@ use lifeboat_crds::order::RestoreId;
 use lifeboat_executor::{OrderDraft, RestoreStartError, StartedRestore, find_restores, start_restore};
 use lifeboat_master::host::keys::HostKeys;
 use lifeboat_protocol::start::StartRefusal;
-use lifeboat_restore::cluster::keys::{HostRestoreKeys, draw_key};
+use lifeboat_restore::cluster::keys::{HostRestoreKeys, new_restore_key};
 use lifeboat_restore::cluster::order::{OrderInput, PlannedRequest, compose_order};
 use lifeboat_restore::cluster::plan::NAMESPACE;
 use lifeboat_restore::host_restores::HostRestoreError;
-use lifeboat_restore::host_restores::site::RestoreHost;
+use lifeboat_restore::host_restores::restore_host::RestoreHost;
 use lifeboat_storage::ObjectStore;
 
 const MOST_ATTEMPTS: i32 = 10_000;
@@ -31,7 +31,7 @@ pub async fn publish_order(
         let planned = PlannedRequest::of(&restore)
             .ok_or_else(|| HostRestoreError::Failed("the plan names no backup".to_owned()))?;
         let order = compose_order(&planned, input).map_err(|refusal| HostRestoreError::Refused(refusal.to_string()))?;
-        let draft = OrderDraft { key: draw_key(signer, &order), order };
+        let draft = OrderDraft { key: new_restore_key(signer, &order), order };
         let attempt = restore.spec.attempt;
         match start_restore(&site.lifeboat(), store, &draft, signer, (&keyring.known, &keys)).await {
             // The same numbers were used on a master whose disk is gone, and perhaps the only key with it.
@@ -44,7 +44,7 @@ pub async fn publish_order(
     }
 }
 
-pub fn free_attempt(site: &RestoreHost, sha256: &str) -> Result<i32, HostRestoreError> {
+pub fn next_free_attempt(site: &RestoreHost, sha256: &str) -> Result<i32, HostRestoreError> {
     let here = find_restores(&site.lifeboat())?;
     let is_free = |attempt: &i32| {
         let id = RestoreId::new(NAMESPACE, site.name.as_str(), *attempt, sha256);

@@ -17,13 +17,13 @@ use lifeboat_master::host::space::read_space;
 use lifeboat_master::host::tools::{EtcdMinorVersion, find_restore_tool};
 use lifeboat_restore::cluster::keys::HostRestoreKeys;
 use lifeboat_restore::cluster::plan::HostPlanFacts;
-use lifeboat_restore::cluster::sealing::{look_at_etcd, placed_cluster};
+use lifeboat_restore::cluster::sealing::{fetch_serving_status, placed_cluster};
 use lifeboat_restore::host_restores::HostRestoreError;
 use lifeboat_restore::host_restores::highest_served::highest_served;
-use lifeboat_restore::host_restores::site::RestoreHost;
+use lifeboat_restore::host_restores::restore_host::RestoreHost;
 use lifeboat_storage::ObjectStore;
 
-use crate::restore_commands::cluster_here;
+use crate::restore_commands::local_cluster;
 
 /// Half a million restores do not come to it.
 const LARGEST_REVISION: i64 = 1 << 49;
@@ -43,13 +43,13 @@ impl StartSurvey {
         newest: Option<&Manifest>,
         keyring: &HostKeys,
     ) -> Result<Self, HostRestoreError> {
-        let live = look_at_etcd(site).await;
+        let live = fetch_serving_status(site).await;
         let placed_cluster = placed_cluster(site)?;
         let cluster_uids = match placed_cluster {
-            Some(placed) => cluster_here::cluster_uids_of(site, live.is_some(), placed).await,
+            Some(placed) => local_cluster::cluster_uids_of(site, live.is_some(), placed).await,
             None => Vec::new(),
         };
-        let given_up_uids = if site.without_data { cluster_here::cluster_uids(site, false).await } else { Vec::new() };
+        let given_up_uids = if site.without_data { local_cluster::cluster_uids(site, false).await } else { Vec::new() };
         // A guard that somebody installed by hand has its UID from a location, so maybe from the wrong one.
         let guard = GuardDirectory::below(&site.node.state_dir).wanted()?;
         let guarded_uid = guard.filter(|guard| guard.by != GuardRequester::Hand).map(|guard| guard.cluster);

@@ -41,7 +41,7 @@ pub async fn check_restorable(
 }
 
 /// That the newest backup of all is not the one that is meant, because no human asked for it.
-pub fn passed_over<'m>(meant: &Manifest, newest: Option<&'m Manifest>) -> Option<&'m str> {
+pub fn skipped_newer_backup<'m>(meant: &Manifest, newest: Option<&'m Manifest>) -> Option<&'m str> {
     let newest = newest.filter(|newest| newest.is_safety() && newest.backup_id != meant.backup_id)?;
     (newest.start_time > meant.start_time).then(|| newest.backup_id.as_str())
 }

@@ -10,8 +10,8 @@ use object_store::azure::{AzureAuthorizer, AzureCredentialProvider, MicrosoftAzu
 use object_store::client::HttpRequest;
 
 use crate::address::{check_endpoint, check_prefix, connect_http};
-use crate::causes::chain_words;
-use crate::cloud::{Authorize, Service, TokenCheck, TokenHttp, token_failure, token_retries};
+use crate::causes::describe_causes;
+use crate::cloud::{Authorize, CloudService, TokenCheck, TokenHttp, token_failure, token_retries};
 use crate::error::StoreError;
 use crate::http::Timeouts;
 use crate::lock::ObjectLock;
@@ -249,7 +249,7 @@ fn of_connection_string<'a>(keys: &'a AzureKeys, field: &str) -> Option<&'a str>
 /// An account with its container, ready to be asked.
 #[derive(Debug)]
 pub(super) struct AzureAccount {
-    pub(super) service: Arc<Service>,
+    pub(super) service: Arc<CloudService>,
     /// `https://account.blob.core.windows.net/container`.
     pub(super) url: String,
     pub(super) container: String,
@@ -315,7 +315,7 @@ pub(super) fn connect(config: AzureConfig) -> Result<AzureAccount, StoreError> {
     }
     let (provider, has_keys) = (provider.credentials, !keys.is_empty());
     let identity = Box::new(AzureIdentity { provider, account, store: store.clone(), has_keys });
-    let service = Arc::new(Service { kind: KIND, store, endpoint, http, timeouts, identity });
+    let service = Arc::new(CloudService { kind: KIND, store, endpoint, http, timeouts, identity });
     Ok(AzureAccount { service, url, container, prefix, access_tier, object_lock })
 }
 
@@ -396,7 +396,7 @@ fn open(
         (builder, true)
     };
     let built = builder.build().map_err(|error| {
-        wrong(format!("the keys in the Secret or file of keys cannot be used: {}", chain_words(&error)))
+        wrong(format!("the keys in the Secret or file of keys cannot be used: {}", describe_causes(&error)))
     })?;
     Ok(AzureCredentialSource { credentials: built.credentials().clone(), is_by_token })
 }
@@ -428,7 +428,7 @@ impl Authorize for AzureIdentity {
         let credential = credential.map_err(|error| token_failure(&self.store, &error, check))?;
         AzureAuthorizer::new(&credential, &self.account)
             .try_authorize(request)
-            .map_err(|error| wrong(format!("{}: a request cannot be signed: {}", self.store, chain_words(&error))))
+            .map_err(|error| wrong(format!("{}: a request cannot be signed: {}", self.store, describe_causes(&error))))
     }
 }
 

@@ -2,19 +2,19 @@
 
 use super::account::AzureAccount;
 use crate::causes::shorten;
-use crate::cloud::{Refusal, Service, is_html, text_of};
+use crate::cloud::{CloudService, RequestFailure, is_html, text_of};
 use crate::error::StoreError;
 use crate::key::ObjectKey;
 
 /// What a failed call means. `key` is the object it was about.
-pub(super) fn outcome(account: &AzureAccount, refusal: Refusal, key: Option<&ObjectKey>) -> StoreError {
+pub(super) fn outcome(account: &AzureAccount, refusal: RequestFailure, key: Option<&ObjectKey>) -> StoreError {
     let (status, headers, body) = match refusal {
-        Refusal::Answer { status, headers, body } => (status, headers, body),
-        Refusal::Silence(StoreError::Unavailable { store, words }) if words.contains("dns error") => {
+        RequestFailure::Answer { status, headers, body } => (status, headers, body),
+        RequestFailure::Silence(StoreError::Unavailable { store, words }) if words.contains("dns error") => {
             let words = format!("{words}; check spec.azure.account, spec.azure.cloud and spec.azure.endpoint");
             return StoreError::Unavailable { store, words };
         }
-        Refusal::Silence(error) => return error,
+        RequestFailure::Silence(error) => return error,
     };
     // A HEAD has no body, but always this header.
     let code = text_of(&headers, "x-ms-error-code").or_else(|| element(&body, "Code")).unwrap_or_default();
@@ -49,8 +49,8 @@ fn first_sentence(detail: &str) -> String {
 
 fn refuse(account: &AzureAccount, answer: AzureRefusal<'_>, key: Option<&ObjectKey>) -> StoreError {
     let AzureRefusal { status, code, message, is_html } = answer;
-    let Service { store, endpoint, .. } = account.service.as_ref();
-    let words = Service::quote(status, code, message);
+    let CloudService { store, endpoint, .. } = account.service.as_ref();
+    let words = CloudService::quote(status, code, message);
     let denied = |check| StoreError::AccessDenied { store: store.clone(), words: words.clone(), check };
     let misfit = |advice: &str| StoreError::InvalidConfiguration { words: format!("{store}: {words}; {advice}") };
     let about = || key.map_or_else(|| store.clone(), ToString::to_string);
@@ -152,7 +152,8 @@ mod tests {
             let body = format!(
                 "<?xml version=\"1.0\"?><Error><Code>{code}</Code><Message>{message}\nRequestId:1</Message></Error>"
             );
-            let error = outcome(&account, Refusal::Answer { status, headers: HeaderMap::new(), body }, Some(&key));
+            let error =
+                outcome(&account, RequestFailure::Answer { status, headers: HeaderMap::new(), body }, Some(&key));
             assert_eq!(error.class(), class, "{status} {code}: {error}");
             assert!(!error.to_string().contains("RequestId"), "{error}");
         }
@@ -176,13 +177,14 @@ mod tests {
                 "<Error><Code>AuthenticationFailed</Code><Message>Server failed to authenticate the \
                  request.\nRequestId:1</Message><AuthenticationErrorDetail>{detail}</AuthenticationErrorDetail></Error>"
             );
-            let error = outcome(&account, Refusal::Answer { status: 403, headers: HeaderMap::new(), body }, None);
+            let error =
+                outcome(&account, RequestFailure::Answer { status: 403, headers: HeaderMap::new(), body }, None);
             assert_eq!(error.class(), class, "{error}");
             assert!(error.to_string().contains(words) && !error.to_string().contains("hush"), "{error}");
         }
         let mut headers = HeaderMap::new();
         headers.insert("x-ms-error-code", "ContainerNotFound".parse().unwrap());
-        let error = outcome(&account, Refusal::Answer { status: 404, headers, body: String::new() }, Some(&key));
+        let error = outcome(&account, RequestFailure::Answer { status: 404, headers, body: String::new() }, Some(&key));
         assert!(error.to_string().contains("spec.azure.container"), "a HEAD has no body: {error}");
     }
 }

@@ -12,7 +12,7 @@ use jiff::Timestamp;
 use serde::Deserialize;
 
 use super::{AzureStore, encode_crc64};
-use crate::cloud::{Question, Wait, encode, read_crc32, text_of};
+use crate::cloud::{CloudRequest, ResponseTimeout, encode, read_crc32, text_of};
 use crate::error::StoreError;
 use crate::key::ObjectKey;
 use crate::object::ObjectMeta;
@@ -32,18 +32,18 @@ pub(super) struct AzureUpload {
 #[serde(rename_all = "PascalCase")]
 struct BlockList {
     #[serde(default)]
-    committed_blocks: Committed,
+    committed_blocks: CommittedBlocks,
 }
 
 #[derive(Default, Deserialize)]
-struct Committed {
+struct CommittedBlocks {
     #[serde(default, rename = "Block")]
-    blocks: Vec<Block>,
+    blocks: Vec<CommittedBlock>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Block {
+struct CommittedBlock {
     name: String,
     size: u64,
 }
@@ -64,12 +64,12 @@ impl AzureUpload {
         let key = &self.pending.key;
         let blocks: String = whole.parts.iter().map(|part| format!("<Latest>{}</Latest>", part.etag)).collect();
         let list = format!("<?xml version=\"1.0\" encoding=\"utf-8\"?><BlockList>{blocks}</BlockList>");
-        let question = Question::new(Method::PUT, format!("{}?comp=blocklist", self.store.url_of(key)))
+        let question = CloudRequest::new(Method::PUT, format!("{}?comp=blocklist", self.store.url_of(key)))
             .header("x-ms-content-crc64", encode_crc64(list.as_bytes()))
             .header("if-none-match", "*")
             .once();
         let question = self.store.with_settings(question, key);
-        let question = Question { body: vec![Bytes::from(list)], wait: Wait::Completing, ..question };
+        let question = CloudRequest { body: vec![Bytes::from(list)], wait: ResponseTimeout::Completing, ..question };
         let answer = self.store.account.service.ask(&question).await;
         answer.map(drop).map_err(|refusal| self.store.outcome(refusal, Some(key)))
     }
@@ -80,7 +80,7 @@ impl AzureUpload {
         let meta = self.store.head(key).await?;
         whole.check(&meta).map_err(|words| service.corrupt(key, words))?;
         let url = format!("{}?comp=blocklist&blocklisttype=committed", self.store.url_of(key));
-        let answer = service.ask_whole(&Question::new(Method::GET, url)).await;
+        let answer = service.ask_whole(&CloudRequest::new(Method::GET, url)).await;
         let (_, body) = answer.map_err(|refusal| self.store.outcome(refusal, Some(key)))?;
         let list: BlockList = quick_xml::de::from_str(&String::from_utf8_lossy(&body))
             .map_err(|error| service.unavailable(format!("a list of blocks cannot be read: {error}")))?;
@@ -107,8 +107,13 @@ impl Upload for AzureUpload {
         let (size, crc32) = (body.len() as u64, crc32fast::hash(&body));
         let block = self.block_id(number, crc32);
         let url = format!("{}?comp=block&blockid={}", self.store.url_of(key), encode(&block));
-        let question = Question::new(Method::PUT, url).header("x-ms-content-crc64", encode_crc64(&body));
-        let answer = self.store.account.service.ask(&Question { body: vec![body], wait: Wait::Data, ..question }).await;
+        let question = CloudRequest::new(Method::PUT, url).header("x-ms-content-crc64", encode_crc64(&body));
+        let answer = self
+            .store
+            .account
+            .service
+            .ask(&CloudRequest { body: vec![body], wait: ResponseTimeout::Data, ..question })
+            .await;
         let answer = answer.map_err(|refusal| self.store.outcome(refusal, Some(key)))?;
         if text_of(answer.headers(), "x-ms-content-crc64").is_none() {
             self.is_unproven.store(true, Ordering::Relaxed);

@@ -22,7 +22,7 @@ use serde::Deserialize;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
-use crate::causes::{chain_words, shorten};
+use crate::causes::{describe_causes, shorten};
 use crate::cloud::{Authorize, TokenCheck, TokenHttp, encode, token_failure, token_retries};
 use crate::error::StoreError;
 
@@ -218,7 +218,7 @@ pub(super) fn open(key: Option<GcsKey>, bucket: &str, http: TokenHttp) -> Result
         builder = builder.with_service_account_key(key.0);
     }
     let built = builder.build().map_err(|error| {
-        wrong(format!("the JSON of the Google service account cannot be used: {}", chain_words(&error)))
+        wrong(format!("the JSON of the Google service account cannot be used: {}", describe_causes(&error)))
     })?;
     let provider = built.credentials().clone();
     Ok(if has_key { TokenSource::Google(provider) } else { TokenSource::Machine(provider) })

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use super::GcsBucket;
-use crate::cloud::{Refusal, Service, is_html};
+use crate::cloud::{CloudService, RequestFailure, is_html};
 use crate::error::StoreError;
 use crate::key::ObjectKey;
 
@@ -28,10 +28,10 @@ struct ErrorDetail {
 }
 
 /// What a failed call means. `key` is the object it was about.
-pub(super) fn outcome(bucket: &GcsBucket, refusal: Refusal, key: Option<&ObjectKey>) -> StoreError {
+pub(super) fn outcome(bucket: &GcsBucket, refusal: RequestFailure, key: Option<&ObjectKey>) -> StoreError {
     let (status, headers, body) = match refusal {
-        Refusal::Answer { status, headers, body } => (status, headers, body),
-        Refusal::Silence(error) => return error,
+        RequestFailure::Answer { status, headers, body } => (status, headers, body),
+        RequestFailure::Silence(error) => return error,
     };
     let ErrorDocument { error: ErrorContent { message, errors } } = serde_json::from_str(&body).unwrap_or_default();
     let reason = errors.into_iter().next().unwrap_or_default().reason;
@@ -51,8 +51,8 @@ struct GcsRefusal<'a> {
 
 fn refuse(bucket: &GcsBucket, answer: GcsRefusal<'_>, key: Option<&ObjectKey>) -> StoreError {
     let GcsRefusal { status, reason, message, is_html } = answer;
-    let Service { store, endpoint, .. } = bucket.service.as_ref();
-    let words = Service::quote(status, reason, message);
+    let CloudService { store, endpoint, .. } = bucket.service.as_ref();
+    let words = CloudService::quote(status, reason, message);
     let denied = |check| StoreError::AccessDenied { store: store.clone(), words: words.clone(), check };
     let misfit = |advice: &str| StoreError::InvalidConfiguration { words: format!("{store}: {words}; {advice}") };
     let about = || key.map_or_else(|| store.clone(), ToString::to_string);
@@ -150,7 +150,7 @@ mod tests {
         ] {
             let body =
                 serde_json::json!({"error": {"code": status, "message": message, "errors": [{"reason": reason}]}});
-            let refusal = Refusal::Answer { status, headers: HeaderMap::new(), body: body.to_string() };
+            let refusal = RequestFailure::Answer { status, headers: HeaderMap::new(), body: body.to_string() };
             let error = outcome(&store.bucket, refusal, Some(&key));
             assert_eq!(error.class(), class, "{status} {reason}: {error}");
         }

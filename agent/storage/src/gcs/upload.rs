@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use serde_json::json;
 
 use super::{GcsObject, GcsStore, crc32c_of, encode_crc32c};
-use crate::cloud::{Question, Wait};
+use crate::cloud::{CloudRequest, ResponseTimeout};
 use crate::error::StoreError;
 use crate::key::{ObjectKey, RESERVED_SEGMENT};
 use crate::object::ObjectMeta;
@@ -135,8 +135,9 @@ impl GcsUpload {
             wanted["deleteSourceObjects"] = true.into();
         }
         let url = format!("{}/compose?ifGenerationMatch=0", self.store.url_of(Some(&whole.name)));
-        let question = Question::new(Method::POST, url).header("content-type", "application/json").once();
-        let question = Question { body: vec![Bytes::from(wanted.to_string())], wait: Wait::Completing, ..question };
+        let question = CloudRequest::new(Method::POST, url).header("content-type", "application/json").once();
+        let question =
+            CloudRequest { body: vec![Bytes::from(wanted.to_string())], wait: ResponseTimeout::Completing, ..question };
         let answer = self.store.service().ask_whole(&question).await;
         answer.map(drop).map_err(|refusal| self.store.outcome(refusal, Some(key)))
     }

@@ -14,10 +14,10 @@ use aws_sdk_s3::types::{ObjectLockMode as SdkLockMode, ServerSideEncryption as S
 use jiff::Timestamp;
 
 use super::answers::PartLevelChecksums;
+use super::call_options::{self, CallOptions, LearnedCallOptions};
 use super::errors::StoreDescription;
-use super::features::{Features, NoteFeatures};
+use super::features::{NoteFeatures, ObservedFeatures};
 use super::http::for_sdk;
-use super::manner::{self, CallOptions, LearnedCallOptions};
 use crate::address::{check_endpoint, check_prefix, connect_http};
 use crate::error::StoreError;
 use crate::http::Timeouts;
@@ -40,8 +40,8 @@ pub const ENVIRONMENT: [&str; 10] = [
     "all_proxy",
     "NO_PROXY",
     "no_proxy",
-    manner::CALCULATION,
-    manner::VALIDATION,
+    call_options::CALCULATION,
+    call_options::VALIDATION,
 ];
 
 /// A bucket and how to reach it. What of it cannot work is refused by [`super::S3Store::connect`].
@@ -152,7 +152,7 @@ pub(super) struct S3Client {
     pub(super) storage_class: Option<StorageClass>,
     object_lock: Option<ObjectLock>,
     pub(super) manners: LearnedCallOptions,
-    pub(super) features: Arc<Features>,
+    pub(super) features: Arc<ObservedFeatures>,
     pub(super) told: StoreDescription,
     pub(super) timeouts: Timeouts,
 }
@@ -257,7 +257,7 @@ pub(super) async fn connect(config: S3Config) -> Result<S3Client, StoreError> {
     // Under TLS the body's own signature (a SHA-256 of every part) buys nothing that TLS and CRC32 do not give.
     let signs_bodies = !is_encrypted_transport;
     let manners = LearnedCallOptions::begin(force_path_style, signs_bodies, endpoint.as_deref(), checksums);
-    let features = Arc::<Features>::default();
+    let features = Arc::<ObservedFeatures>::default();
     let told = StoreDescription {
         store: format!("s3://{bucket}/{}", prefix.trim_end_matches('/')).trim_end_matches('/').to_owned(),
         bucket: bucket.clone(),

@@ -10,10 +10,10 @@ use aws_credential_types::provider::error::CredentialsError;
 use aws_sdk_s3::config::http::HttpResponse;
 use aws_sdk_s3::error::{ProvideErrorMetadata, SdkError};
 
-use super::features::Features;
-use super::manner::WANT_BUCKET_IN_HOST;
-use crate::causes::{chain_words, find, proxy_refusal, shorten, tls_refusal};
-use crate::cloud::Service;
+use super::call_options::WANT_BUCKET_IN_HOST;
+use super::features::ObservedFeatures;
+use crate::causes::{describe_causes, find, proxy_refusal, shorten, tls_refusal};
+use crate::cloud::CloudService;
 use crate::error::StoreError;
 use crate::http::ProxyError;
 use crate::key::ObjectKey;
@@ -30,7 +30,7 @@ pub(super) struct StoreDescription {
     pub(super) endpoint: String,
     /// What stands before the endpoint and may answer in its place.
     pub(super) proxy: Option<String>,
-    pub(super) features: Arc<Features>,
+    pub(super) features: Arc<ObservedFeatures>,
 }
 
 /// An answer that was a refusal.
@@ -77,14 +77,14 @@ impl StoreDescription {
             SdkError::TimeoutError(_) => self.unavailable(format!("{} did not answer in time", self.endpoint)),
             SdkError::ConstructionFailure(_) => {
                 self.silence(&error).unwrap_or_else(|| StoreError::InvalidConfiguration {
-                    words: format!("{}: {}; check spec.s3", self.store, chain_words(&error)),
+                    words: format!("{}: {}; check spec.s3", self.store, describe_causes(&error)),
                 })
             }
             SdkError::DispatchFailure(_) => self
                 .silence(&error)
-                .unwrap_or_else(|| self.unavailable(format!("{}: {}", self.endpoint, chain_words(&error)))),
+                .unwrap_or_else(|| self.unavailable(format!("{}: {}", self.endpoint, describe_causes(&error)))),
             // The SDK's enum is open; whatever it adds is at least no proof of a permanent fault.
-            _ => self.unavailable(chain_words(&error)),
+            _ => self.unavailable(describe_causes(&error)),
         }
     }
 
@@ -104,7 +104,7 @@ impl StoreDescription {
     fn refusal(&self, answer: RefusedAnswer<'_>, key: Option<&ObjectKey>) -> StoreError {
         let RefusedAnswer { status, code, message, is_html, wants_tls, region, endpoint } = answer;
         let store = self.store.clone();
-        let words = Service::quote(status, code, message);
+        let words = CloudService::quote(status, code, message);
         let denied = |check| StoreError::AccessDenied { store: store.clone(), words: words.clone(), check };
         let misfit = |advice: &str| StoreError::InvalidConfiguration { words: format!("{store}: {words}; {advice}") };
         let about = |key: Option<&ObjectKey>| key.map_or_else(|| store.clone(), ToString::to_string);
@@ -247,13 +247,13 @@ impl StoreDescription {
             return tls_refusal("s3", (&self.store, &self.endpoint), error);
         }
         if find::<hyper::Error>(error).is_some_and(hyper::Error::is_parse) {
-            let (endpoint, words) = (&self.endpoint, chain_words(error));
+            let (endpoint, words) = (&self.endpoint, describe_causes(error));
             return Some(
                 self.unavailable(format!("{endpoint} does not answer in HTTP ({words}): does it speak TLS, https://?")),
             );
         }
         if self.endpoint.starts_with("http://") && is_cut_off(error) {
-            let (endpoint, words) = (&self.endpoint, chain_words(error));
+            let (endpoint, words) = (&self.endpoint, describe_causes(error));
             return Some(self.unavailable(format!(
                 "{endpoint} ended the connection ({words}): was it restarted? If it never answers, try https://"
             )));
@@ -262,7 +262,7 @@ impl StoreDescription {
     }
 
     fn no_credentials(&self, error: &CredentialsError) -> StoreError {
-        let words = chain_words(error);
+        let words = describe_causes(error);
         match error {
             CredentialsError::CredentialsNotLoaded(_) => StoreError::CredentialsMissing {
                 words: format!("set spec.s3.credentialsSecretRef, or give the agent's pod a role ({words})"),

@@ -14,13 +14,13 @@ const RACING_SEAWEEDFS: (u32, u32) = (4, 16);
 
 /// What was seen so far.
 #[derive(Debug, Default)]
-pub(super) struct Features {
+pub(super) struct ObservedFeatures {
     is_versioned: AtomicBool,
     is_ceph: AtomicBool,
     is_racing_seaweedfs: AtomicBool,
 }
 
-impl Features {
+impl ObservedFeatures {
     /// Whether a deletion leaves the old version in the bucket.
     pub(super) fn is_versioned(&self) -> bool {
         self.is_versioned.load(Ordering::Relaxed)
@@ -63,7 +63,7 @@ fn is_racing_seaweedfs(server: &str) -> bool {
 
 /// Notes them from every answer, refusals included.
 #[derive(Debug)]
-pub(super) struct NoteFeatures(pub(super) Arc<Features>);
+pub(super) struct NoteFeatures(pub(super) Arc<ObservedFeatures>);
 
 impl Intercept for NoteFeatures {
     fn name(&self) -> &'static str {
@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     fn races(answers: &[&[(&str, &str)]]) -> bool {
-        let features = Features::default();
+        let features = ObservedFeatures::default();
         for answer in answers {
             features.note(|name| answer.iter().find(|(header, _)| *header == name).map(|(_, value)| *value));
         }

@@ -14,7 +14,7 @@ use lifeboat_storage::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::candidate::{Candidate, Server, Tried, testbed_program, testbed_version};
+use super::candidate::{CandidateStore, RunningStore, StoreServer, testbed_program, testbed_version};
 
 const KEY_ID: &str = "GK0123456789abcdef01234567";
 const SECRET: &str = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
@@ -24,7 +24,7 @@ const LOCKED_BUCKET: &str = "locked";
 const LOCKABLE: &[&str] = &["x-amz-bucket-object-lock-enabled: true"];
 
 /// Those below a directory, each in one named `minio-2025-01-20` or the like, and the testbed's own.
-pub fn find(stores: &Path) -> Vec<Candidate> {
+pub fn find(stores: &Path) -> Vec<CandidateStore> {
     let versitygw = format!("versitygw {}", testbed_version("versitygw"));
     let mut found = vec![candidate(versitygw, testbed_program("versitygw"), start_versitygw, BUCKET)];
     let mut names: Vec<String> =
@@ -32,7 +32,7 @@ pub fn find(stores: &Path) -> Vec<Candidate> {
     names.sort();
     for name in names {
         let Some((kind, version)) = name.split_once('-') else { continue };
-        let (kind, program, start): (_, _, Start) = match kind {
+        let (kind, program, start): (_, _, ServerStarter) = match kind {
             "minio" => ("MinIO", "minio", start_minio),
             "seaweedfs" => ("SeaweedFS", "weed", start_seaweedfs),
             "garage" => ("Garage", "garage", start_garage),
@@ -49,9 +49,9 @@ pub fn find(stores: &Path) -> Vec<Candidate> {
 }
 
 /// Starts a program; gives the region that it is in, too.
-pub type Start = fn(&Path) -> (Server, &'static str);
+pub type ServerStarter = fn(&Path) -> (StoreServer, &'static str);
 
-pub fn candidate(name: String, program: PathBuf, start: Start, bucket: &'static str) -> Candidate {
+pub fn candidate(name: String, program: PathBuf, start: ServerStarter, bucket: &'static str) -> CandidateStore {
     let start = async move {
         let (server, region) = start(&program);
         // Garage has made its own, by its own program.
@@ -63,7 +63,7 @@ pub fn candidate(name: String, program: PathBuf, start: Start, bucket: &'static 
         }
         let config = S3Config { bucket: bucket.into(), ..config(&server, region) };
         let endpoint = config.endpoint.clone().unwrap_or_default();
-        Tried {
+        RunningStore {
             store: Arc::new(S3Store::connect(config.clone()).await.unwrap()),
             // By its name, so that the way to the bucket must be found out.
             spec: format!(
@@ -81,10 +81,10 @@ pub fn candidate(name: String, program: PathBuf, start: Start, bucket: &'static 
             _keeper: Box::new(server),
         }
     };
-    Candidate { name, start: start.boxed() }
+    CandidateStore { name, start: start.boxed() }
 }
 
-fn config(server: &Server, region: &str) -> S3Config {
+fn config(server: &StoreServer, region: &str) -> S3Config {
     S3Config {
         bucket: BUCKET.into(),
         prefix: "prod".into(),
@@ -100,27 +100,27 @@ fn config(server: &Server, region: &str) -> S3Config {
     }
 }
 
-pub fn start_versitygw(program: &Path) -> (Server, &'static str) {
+pub fn start_versitygw(program: &Path) -> (StoreServer, &'static str) {
     let (directory, port) = (tempfile::tempdir().unwrap(), free_port());
     let data = directory.path().join("data");
     std::fs::create_dir(&data).unwrap();
     let mut command = Command::new(program);
     command.env("ROOT_ACCESS_KEY", KEY_ID).env("ROOT_SECRET_KEY", SECRET);
     command.args(["--port", &format!("127.0.0.1:{port}"), "--quiet", "posix"]).arg(data);
-    (Server::spawn(command, port, directory), "us-east-1")
+    (StoreServer::spawn(command, port, directory), "us-east-1")
 }
 
-pub fn start_minio(program: &Path) -> (Server, &'static str) {
+pub fn start_minio(program: &Path) -> (StoreServer, &'static str) {
     let (directory, port) = (tempfile::tempdir().unwrap(), free_port());
     let (address, console) = (format!("127.0.0.1:{port}"), format!("127.0.0.1:{}", free_port()));
     let mut command = Command::new(program);
     command.env("MINIO_ROOT_USER", KEY_ID).env("MINIO_ROOT_PASSWORD", SECRET);
     command.args(["server", "--quiet", "--address", &address, "--console-address", &console]);
     command.arg(directory.path().join("data"));
-    (Server::spawn(command, port, directory), "us-east-1")
+    (StoreServer::spawn(command, port, directory), "us-east-1")
 }
 
-fn start_seaweedfs(program: &Path) -> (Server, &'static str) {
+fn start_seaweedfs(program: &Path) -> (StoreServer, &'static str) {
     let (directory, port) = (tempfile::tempdir().unwrap(), free_port());
     let (root, identities) = (directory.path(), directory.path().join("s3.json"));
     let identity = format!(
@@ -146,10 +146,10 @@ fn start_seaweedfs(program: &Path) -> (Server, &'static str) {
     command.arg(format!("-s3.port={port}")).arg(format!("-s3.port.grpc={}", free_port()));
     command.arg(format!("-s3.config={}", identities.display()));
     command.arg(format!("-dir={}", root.display())).current_dir(root);
-    (Server::spawn(command, port, directory), "us-east-1")
+    (StoreServer::spawn(command, port, directory), "us-east-1")
 }
 
-pub fn start_garage(program: &Path) -> (Server, &'static str) {
+pub fn start_garage(program: &Path) -> (StoreServer, &'static str) {
     let (directory, port) = (tempfile::tempdir().unwrap(), free_port());
     let file = directory.path().join("garage.toml");
     let config = format!(
@@ -164,7 +164,7 @@ pub fn start_garage(program: &Path) -> (Server, &'static str) {
     std::fs::write(&file, config).unwrap();
     let mut command = Command::new(program);
     command.arg("server").env("GARAGE_CONFIG_FILE", &file);
-    let server = Server::spawn(command, port, directory);
+    let server = StoreServer::spawn(command, port, directory);
     let script = r#"
         id=$($0 status 2> /dev/null | awk '/127.0.0.1/ {print $1}')
         $0 layout assign -z dc1 -c 1G "$id"; $0 layout apply --version 1
@@ -178,13 +178,13 @@ pub fn start_garage(program: &Path) -> (Server, &'static str) {
     (server, "garage")
 }
 
-fn start_ceph(program: &Path) -> (Server, &'static str) {
+fn start_ceph(program: &Path) -> (StoreServer, &'static str) {
     let (directory, port) = (tempfile::tempdir().unwrap(), free_port());
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stores/ceph.sh");
     let mut command = Command::new(script);
     command.arg(program.parent().unwrap()).arg(directory.path()).arg(port.to_string()).arg(free_port().to_string());
     command.args([KEY_ID, SECRET]);
-    (Server::spawn(command, port, directory), "us-east-1")
+    (StoreServer::spawn(command, port, directory), "us-east-1")
 }
 
 /// What a stock client makes of a request without a body: the head of the answer and the rest.

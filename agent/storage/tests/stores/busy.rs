@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use super::buckets::{BUCKET, candidate, start_versitygw};
-use super::candidate::{Etcd, testbed_program};
+use super::candidate::{FilledEtcd, testbed_program};
 use super::front::{self, RequestVerdict};
 
 /// As long as a store takes to start again.
@@ -29,7 +29,7 @@ const CALLS: [(&str, RequestFilter); 8] = [
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the programs that `make stores` brings"]
 async fn each_kind_of_call_may_fail_for_a_while() {
-    let etcd = Arc::new(Etcd::start());
+    let etcd = Arc::new(FilledEtcd::start());
     let backups = CALLS.map(|(name, is_meant)| {
         let etcd = Arc::clone(&etcd);
         async move {

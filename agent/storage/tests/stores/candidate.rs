@@ -13,15 +13,15 @@ use lifeboat_storage::ObjectStore;
 use tempfile::TempDir;
 
 /// A store that waits for its turn.
-pub struct Candidate {
+pub struct CandidateStore {
     /// Its name and version, as the table has them.
     pub name: String,
     /// Starts it.
-    pub start: BoxFuture<'static, Tried>,
+    pub start: BoxFuture<'static, RunningStore>,
 }
 
 /// A store that is there.
-pub struct Tried {
+pub struct RunningStore {
     /// For the suite.
     pub store: Arc<dyn ObjectStore>,
     /// `spec` of its location, as `lifeboat` reads it.
@@ -37,20 +37,20 @@ pub struct Tried {
 }
 
 /// A server over a temporary directory; ends with this value.
-pub struct Server {
+pub struct StoreServer {
     child: Child,
     pub port: u16,
     pub directory: TempDir,
 }
 
-impl Drop for Server {
+impl Drop for StoreServer {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-impl Server {
+impl StoreServer {
     /// Starts a program that listens on `port`, and waits until it does.
     pub fn spawn(mut command: Command, port: u16, directory: TempDir) -> Self {
         let log = std::fs::File::create(directory.path().join("log")).unwrap();
@@ -85,12 +85,12 @@ pub fn testbed_version(name: &str) -> String {
 }
 
 /// A member with some data, for all stores.
-pub struct Etcd {
-    _server: Server,
+pub struct FilledEtcd {
+    _server: StoreServer,
     url: String,
 }
 
-impl Etcd {
+impl FilledEtcd {
     pub fn start() -> Self {
         let (directory, port) = (tempfile::tempdir().unwrap(), free_port());
         let (url, peer) = (format!("http://127.0.0.1:{port}"), format!("http://127.0.0.1:{}", free_port()));
@@ -98,7 +98,7 @@ impl Etcd {
         command.arg(format!("--data-dir={}", directory.path().join("etcd").display()));
         command.args(["--listen-client-urls", &url, "--advertise-client-urls", &url, "--listen-peer-urls", &peer]);
         command.args(["--initial-advertise-peer-urls", &peer, "--initial-cluster", &format!("default={peer}")]);
-        let server = Server::spawn(command, port, directory);
+        let server = StoreServer::spawn(command, port, directory);
         // More than two parts, and nothing that packs well.
         for number in 0..20 {
             let put = format!(
@@ -113,12 +113,12 @@ impl Etcd {
 }
 
 /// The program that ships, with a location.
-pub struct CommandLine {
+pub struct StoreCommandLine {
     directory: TempDir,
     environment: Vec<(&'static str, String)>,
 }
 
-impl CommandLine {
+impl StoreCommandLine {
     /// What it says, whether it succeeds or fails.
     pub fn run(&self, words: &[&str]) -> Result<String, String> {
         let program = directory_of("LIFEBOAT_BIN_DIR", "../../target/debug").join("lifeboat");
@@ -131,18 +131,18 @@ impl CommandLine {
     }
 }
 
-impl Tried {
-    pub fn command_line(&self, etcd: &Etcd) -> CommandLine {
+impl RunningStore {
+    pub fn command_line(&self, etcd: &FilledEtcd) -> StoreCommandLine {
         let directory = tempfile::tempdir().unwrap();
         let location = format!("metadata: {{name: tried}}\nspec: {{{}}}\n", self.spec);
         std::fs::write(directory.path().join("location.yaml"), location).unwrap();
         let mut environment = self.keys.clone();
         environment.push(("LIFEBOAT_ETCD_ENDPOINT", etcd.url.clone()));
-        CommandLine { directory, environment }
+        StoreCommandLine { directory, environment }
     }
 
     /// Makes a backup, lists it, reads it back, and deletes it; words where it does not.
-    pub fn back_up(&self, etcd: &Etcd) -> Result<(), String> {
+    pub fn back_up(&self, etcd: &FilledEtcd) -> Result<(), String> {
         let lifeboat = self.command_line(etcd);
         lifeboat.run(&["backup", "create"])?;
         let listed = lifeboat.run(&["backup", "list"])?;

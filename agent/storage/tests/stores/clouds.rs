@@ -12,7 +12,7 @@ use lifeboat_storage::{
     conformance,
 };
 
-use super::candidate::{Candidate, Server, Tried, testbed_version};
+use super::candidate::{CandidateStore, RunningStore, StoreServer, testbed_version};
 use super::emulators::{self, ACCOUNT, ACCOUNT_KEY, ACCOUNTS, CONTAINER};
 
 fn workspace() -> &'static Path {
@@ -20,21 +20,21 @@ fn workspace() -> &'static Path {
 }
 
 /// Both, with the versions that `hack/clouds.sh` brings.
-pub fn find() -> Vec<Candidate> {
+pub fn find() -> Vec<CandidateStore> {
     let script = std::fs::read_to_string(workspace().join("hack/clouds.sh")).unwrap();
     let azurite = script.split_once("\nazurite=").unwrap().1.lines().next().unwrap();
     let google = testbed_version("fake-gcs-server");
     vec![
-        Candidate { name: format!("Azurite {azurite}"), start: async { azure() }.boxed() },
-        Candidate { name: format!("fake-gcs-server {google}"), start: async { google_cloud() }.boxed() },
+        CandidateStore { name: format!("Azurite {azurite}"), start: async { azure() }.boxed() },
+        CandidateStore { name: format!("fake-gcs-server {google}"), start: async { google_cloud() }.boxed() },
     ]
 }
 
-fn azure() -> Tried {
+fn azure() -> RunningStore {
     let server = start_azurite();
     let config = azure_config(&server);
     let endpoint = config.endpoint.clone().unwrap_or_default();
-    Tried {
+    RunningStore {
         store: Arc::new(AzureStore::connect(config).unwrap()),
         spec: format!("azure: {{container: {CONTAINER}, prefix: cli, endpoint: '{endpoint}'}}"),
         keys: vec![("AZURE_STORAGE_ACCOUNT", ACCOUNT.to_owned()), ("AZURE_STORAGE_KEY", ACCOUNT_KEY.to_owned())],
@@ -45,11 +45,11 @@ fn azure() -> Tried {
     }
 }
 
-fn google_cloud() -> Tried {
+fn google_cloud() -> RunningStore {
     let server = start_google();
     let config = google_config(&server);
     let endpoint = config.endpoint.clone().unwrap_or_default();
-    Tried {
+    RunningStore {
         store: Arc::new(GcsStore::connect(config).unwrap()),
         spec: format!("gcs: {{bucket: {CONTAINER}, prefix: cli, endpoint: '{endpoint}'}}"),
         keys: Vec::new(),
@@ -59,13 +59,13 @@ fn google_cloud() -> Tried {
     }
 }
 
-fn spawn(line: &[String], port: u16, directory: tempfile::TempDir) -> Server {
+fn spawn(line: &[String], port: u16, directory: tempfile::TempDir) -> StoreServer {
     let mut command = Command::new(&line[0]);
     command.args(&line[1..]).env(ACCOUNTS.0, ACCOUNTS.1).current_dir(directory.path());
-    Server::spawn(command, port, directory)
+    StoreServer::spawn(command, port, directory)
 }
 
-fn start_azurite() -> Server {
+fn start_azurite() -> StoreServer {
     let (directory, port) = (tempfile::tempdir().unwrap(), free_port());
     let line = emulators::azurite(&emulators::directory(workspace()), "127.0.0.1", port, directory.path());
     let server = spawn(&line, port, directory);
@@ -73,28 +73,28 @@ fn start_azurite() -> Server {
     server
 }
 
-fn azure_endpoint(server: &Server) -> String {
+fn azure_endpoint(server: &StoreServer) -> String {
     format!("http://127.0.0.1:{}/{ACCOUNT}", server.port)
 }
 
-fn azure_config(server: &Server) -> AzureConfig {
+fn azure_config(server: &StoreServer) -> AzureConfig {
     let keys = AzureKeys::parse(&format!("AZURE_STORAGE_KEY={ACCOUNT_KEY}")).unwrap();
     let endpoint = Some(azure_endpoint(server));
     AzureConfig { container: CONTAINER.into(), prefix: "clusters/eu".into(), endpoint, keys, ..AzureConfig::default() }
 }
 
-fn start_google() -> Server {
+fn start_google() -> StoreServer {
     let (directory, port) = (tempfile::tempdir().unwrap(), free_port());
     let server = spawn(&emulators::google(&emulators::directory(workspace()), "127.0.0.1", port), port, directory);
     emulators::make_bucket(&google_endpoint(&server)).unwrap();
     server
 }
 
-fn google_endpoint(server: &Server) -> String {
+fn google_endpoint(server: &StoreServer) -> String {
     format!("http://127.0.0.1:{}", server.port)
 }
 
-fn google_config(server: &Server) -> GcsConfig {
+fn google_config(server: &StoreServer) -> GcsConfig {
     let endpoint = Some(google_endpoint(server));
     GcsConfig { bucket: CONTAINER.into(), prefix: "clusters/eu".into(), endpoint, ..GcsConfig::default() }
 }

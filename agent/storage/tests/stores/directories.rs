@@ -5,16 +5,16 @@ use std::sync::Arc;
 use futures::FutureExt as _;
 use lifeboat_storage::DirectoryStore;
 
-use super::candidate::{Candidate, Tried};
+use super::candidate::{CandidateStore, RunningStore};
 
 /// One that every Linux has, and what the environment names: `NFS 4.2=/mnt/nfs,rclone=/mnt/rclone`.
-pub fn find() -> Vec<Candidate> {
+pub fn find() -> Vec<CandidateStore> {
     let named = std::env::var("LIFEBOAT_STORES_DIRECTORIES").unwrap_or_default();
     let named = named.split(',').filter_map(|place| place.split_once('='));
     [("tmpfs", "/dev/shm")].into_iter().chain(named).map(|(name, place)| candidate(name, place)).collect()
 }
 
-fn candidate(name: &str, place: &str) -> Candidate {
+fn candidate(name: &str, place: &str) -> CandidateStore {
     let place = place.to_owned();
     let start = async move {
         let directory = tempfile::tempdir_in(place).unwrap();
@@ -22,7 +22,7 @@ fn candidate(name: &str, place: &str) -> Candidate {
         let store = DirectoryStore::new("tried", root.join("suite"), None).unwrap().with_reserve_percent(0);
         std::fs::create_dir_all(root.join("suite")).unwrap();
         std::fs::create_dir_all(root.join("cli")).unwrap();
-        Tried {
+        RunningStore {
             store: Arc::new(store),
             spec: format!("directory: {{mount: tried, path: {}}}", root.join("cli").display()),
             keys: Vec::new(),
@@ -31,5 +31,5 @@ fn candidate(name: &str, place: &str) -> Candidate {
             _keeper: Box::new(directory),
         }
     };
-    Candidate { name: format!("directory, {name}"), start: start.boxed() }
+    CandidateStore { name: format!("directory, {name}"), start: start.boxed() }
 }

@@ -9,10 +9,10 @@ use bytes::Bytes;
 use lifeboat_storage::{ObjectKey, ObjectStore, PutMode};
 use tempfile::TempDir;
 
-use super::buckets::{BUCKET, Start, candidate, start_garage, start_minio, start_versitygw};
-use super::candidate::{Etcd, Server, directory_of, testbed_program};
+use super::buckets::{BUCKET, ServerStarter, candidate, start_garage, start_minio, start_versitygw};
+use super::candidate::{FilledEtcd, StoreServer, directory_of, testbed_program};
 
-/// Room for some archives of [`Etcd`].
+/// Room for some archives of [`FilledEtcd`].
 const ROOM: &str = "80m";
 
 /// A program that has its last argument, a directory, on a small disk of its own. That takes root.
@@ -28,7 +28,7 @@ fn on_a_small_disk(program: &Path, directory: &TempDir) -> PathBuf {
     path
 }
 
-fn start_garage_with_quota(program: &Path) -> (Server, &'static str) {
+fn start_garage_with_quota(program: &Path) -> (StoreServer, &'static str) {
     let (server, region) = start_garage(program);
     let mut limited = Command::new(program);
     limited.args(["bucket", "set-quotas", BUCKET, "--max-size", "50MiB"]);
@@ -52,10 +52,10 @@ async fn fill(store: &dyn ObjectStore) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the servers that `make stores` brings"]
 async fn full_stores_are_emptied() {
-    let (etcd, wrappers) = (Etcd::start(), tempfile::tempdir().unwrap());
+    let (etcd, wrappers) = (FilledEtcd::start(), tempfile::tempdir().unwrap());
     let stores = directory_of("LIFEBOAT_STORES", "../../target/stores");
     let small = |program: &Path| on_a_small_disk(program, &wrappers);
-    let tried: [(PathBuf, Start); 3] = [
+    let tried: [(PathBuf, ServerStarter); 3] = [
         (small(&testbed_program("versitygw")), start_versitygw),
         (small(&stores.join("minio-2025-01-20/bin/minio")), start_minio),
         (stores.join("garage-2.2.0/bin/garage"), start_garage_with_quota),

@@ -4,7 +4,7 @@ use jiff::SignedDuration;
 use lifeboat_crds::backup::{ArchiveFacts, Verification, VerificationLevel};
 use lifeboat_crds::{ConditionType, EtcdBackup, EtcdBackupStatus, Quantity, Reason, TaskError};
 
-use crate::conditions::{ReadyReason, ReadyState, Shown, human_duration};
+use crate::conditions::{ConditionDraft, ReadyReason, ReadyState, human_duration};
 
 /// Copies what the agent reports to where people read it.
 pub(super) fn copy_facts(status: &mut EtcdBackupStatus, facts: ArchiveFacts) {
@@ -90,22 +90,27 @@ pub(super) fn outcome(backup: &EtcdBackup, status: &EtcdBackupStatus) -> ReadySt
 }
 
 /// The conditions of a backup with an archive.
-pub(super) fn shown(backup: &EtcdBackup, status: &EtcdBackupStatus) -> Vec<Shown> {
+pub(super) fn shown(backup: &EtcdBackup, status: &EtcdBackupStatus) -> Vec<ConditionDraft> {
     let mut shown = outcome(backup, status).shown();
-    shown.push(Shown::new(ConditionType::Complete, true, reason(backup).into(), words(status)));
+    shown.push(ConditionDraft::new(ConditionType::Complete, true, reason(backup).into(), words(status)));
     shown.push(verified(backup.spec.verification, status.verification.as_ref()));
     shown
 }
 
-pub(super) fn verified(asked: VerificationLevel, proven: Option<&Verification>) -> Shown {
+pub(super) fn verified(asked: VerificationLevel, proven: Option<&Verification>) -> ConditionDraft {
     let reached = proven.map(|proven| proven.level);
     let level = reached.map_or("none", VerificationLevel::as_str);
     if reached.is_some_and(|reached| reached >= asked) {
-        return Shown::new(ConditionType::Verified, true, Reason::Succeeded, format!("verified at level {level}"));
+        return ConditionDraft::new(
+            ConditionType::Verified,
+            true,
+            Reason::Succeeded,
+            format!("verified at level {level}"),
+        );
     }
     let shortfall = proven.and_then(|proven| proven.shortfall.as_ref());
     let why = shortfall.map(|shortfall| format!(": {}", shortfall.message)).unwrap_or_default();
     let reason = shortfall.map_or(Reason::VerificationFailed, TaskError::reason);
     let words = format!("level {} was asked for and {level} reached{why}", asked.as_str());
-    Shown::new(ConditionType::Verified, false, reason, words)
+    ConditionDraft::new(ConditionType::Verified, false, reason, words)
 }

@@ -9,7 +9,7 @@ use lifeboat_crds::location::CatalogReport;
 use lifeboat_crds::{BackupId, ConditionType, EtcdBackup, EtcdBackupLocation, EtcdBackupStatus, Reason, label};
 
 use super::archive;
-use crate::conditions::{ReadyState, Shown, is_true};
+use crate::conditions::{ConditionDraft, ReadyState, is_true};
 use crate::event::EventDraft;
 
 /// For so long after a location came to lead to another store, what is missing there lies in the one of before.
@@ -70,7 +70,7 @@ fn other_store(backup: &EtcdBackup, location: &EtcdBackupLocation) -> Option<Str
 }
 
 /// Whether the listing that a location shows has anything to say of single backups.
-pub fn concerns(location: &EtcdBackupLocation) -> Option<impl Fn(&EtcdBackup) -> bool> {
+pub fn mentions_backups(location: &EtcdBackupLocation) -> Option<impl Fn(&EtcdBackup) -> bool> {
     let CatalogReport { missing, deleted, corrupt, recovered, .. } = report_of(location)?;
     let altered = corrupt.iter().chain(deleted).map(|altered| altered.backup_id.as_str());
     let meant: std::collections::HashSet<&str> =
@@ -156,10 +156,10 @@ pub(super) struct ArchiveStateChange {
 }
 
 /// What a listing says that is new of a backup whose archive was there. `shown` is what its conditions say so far.
-pub(super) fn news(
+pub(super) fn archive_state_change(
     backup: &EtcdBackup,
     status: &EtcdBackupStatus,
-    shown: &[Shown],
+    shown: &[ConditionDraft],
     sighting: &ArchiveObservation,
 ) -> Option<ArchiveStateChange> {
     let told = told(shown);
@@ -206,7 +206,7 @@ pub(super) fn news(
 }
 
 /// What is said to be the matter with the archive.
-fn told(shown: &[Shown]) -> Option<Reason> {
+fn told(shown: &[ConditionDraft]) -> Option<Reason> {
     let ready = shown.iter().find(|shown| shown.type_ == ConditionType::Ready)?;
     let is_lost = matches!(ready.reason, Reason::ArchiveMissing | Reason::ArchiveCorrupt);
     is_lost.then_some(ready.reason)

@@ -17,7 +17,7 @@ use lifeboat_crds::{Assignment, ConditionType, EtcdBackup, EtcdBackupStatus, Rea
 
 use super::{ArchiveObservation, BackupDecision, ObservedBackup, RecordDisposition, archive};
 use crate::assignment::{choose_agent, next_attempt, share_agent};
-use crate::conditions::{Shown, is_true, merge_conditions};
+use crate::conditions::{ConditionDraft, is_true, merge_conditions};
 use crate::event::EventDraft;
 use crate::{SILENCE, after, until};
 pub(super) use pins::{PinSource, shown_pin};
@@ -33,7 +33,7 @@ pub(super) fn decide_finished(observed: &ObservedBackup, now: Timestamp) -> Back
         return gone;
     }
     care.take_answer();
-    care.take_sighting();
+    care.apply_listing();
     care.drop_void_expiry();
     let look_again = match care.errand() {
         Some(errand) => care.see_to(errand),
@@ -46,7 +46,7 @@ pub(super) fn decide_finished(observed: &ObservedBackup, now: Timestamp) -> Back
 struct FinishedBackupEvaluation<'o> {
     observed: &'o ObservedBackup,
     status: EtcdBackupStatus,
-    shown: Vec<Shown>,
+    shown: Vec<ConditionDraft>,
     /// What people should read beside what became of the run.
     notes: Vec<BackupNote>,
     events: Vec<EventDraft>,
@@ -64,7 +64,7 @@ struct BackupNote {
 impl<'o> FinishedBackupEvaluation<'o> {
     fn of(observed: &'o ObservedBackup, now: Timestamp) -> Self {
         let status = observed.backup.status.clone().unwrap_or_default();
-        let shown = status.conditions.iter().filter_map(Shown::of_condition).collect();
+        let shown = status.conditions.iter().filter_map(ConditionDraft::of_condition).collect();
         Self { observed, status, shown, notes: Vec::new(), events: Vec::new(), is_under_way: false, now }
     }
 
@@ -82,7 +82,8 @@ impl<'o> FinishedBackupEvaluation<'o> {
 
     /// The assignment, if it is an errand, and its result.
     fn current(&self) -> Option<(&Assignment, Option<&BackupResult>)> {
-        let assignment = self.status.assignment.as_ref().filter(|assignment| tasks::is_errand(assignment.task))?;
+        let assignment =
+            self.status.assignment.as_ref().filter(|assignment| tasks::is_follow_up_task(assignment.task))?;
         let own = self.status.execution.as_ref().filter(|execution| execution.is_of(assignment));
         Some((assignment, own.and_then(|execution| execution.result.as_ref())))
     }
@@ -202,7 +203,7 @@ impl<'o> FinishedBackupEvaluation<'o> {
             self.events.extend(note.event.map(|event| EventDraft::new(event, note.words.clone())));
         }
         // What became of a lost archive is said by whoever found it lost.
-        let is_lost = |shown: &Shown| {
+        let is_lost = |shown: &ConditionDraft| {
             [Ready, Stalled].contains(&shown.type_)
                 && [Reason::ArchiveMissing, Reason::ArchiveCorrupt].contains(&shown.reason)
                 && !is_true(&self.status.conditions, Failed)

@@ -216,7 +216,7 @@ fn delete_archive_works_whatever_the_policy_says_but_not_against_a_pin() {
     answer(&mut observed, pin(None));
     assert_eq!(step(&mut observed, 40), (vec![], None), "what was refused does not come true");
     assert!(message(&observed, "Ready").unwrap().contains("set it anew once these words are gone"));
-    assert!(!crate::retention::is_asked_to_go(&observed.backup), "nor for the agent");
+    assert!(!crate::retention::is_deletion_requested(&observed.backup), "nor for the agent");
     annotate(&mut observed, label::DELETE_ARCHIVE, None);
     step(&mut observed, 50);
     assert!(!message(&observed, "Ready").unwrap().contains("nothing was deleted"));

@@ -3,16 +3,16 @@
 
 use std::collections::BTreeMap;
 
-use lifeboat_crds::location::Sight;
+use lifeboat_crds::location::DirectoryView;
 
-use crate::TrackedMember;
+use crate::TrackedAgent;
 use crate::assignment::node_of;
 
 /// Most sights in a status.
 const MOST_SIGHTS: usize = 64;
 
 /// Notes what a master sees, in place of what it saw before.
-pub(super) fn note(sights: &mut Vec<Sight>, sight: Sight) {
+pub(super) fn note(sights: &mut Vec<DirectoryView>, sight: DirectoryView) {
     sights.retain(|known| known.node_name != sight.node_name);
     sights.push(sight);
     sights.sort_by(|one, other| one.node_name.cmp(&other.node_name));
@@ -20,15 +20,15 @@ pub(super) fn note(sights: &mut Vec<Sight>, sight: Sight) {
 }
 
 /// Forgets masters that are no more.
-pub(super) fn keep_present(sights: &mut Vec<Sight>, members: &[TrackedMember]) {
+pub(super) fn keep_present(sights: &mut Vec<DirectoryView>, members: &[TrackedAgent]) {
     sights.retain(|sight| members.iter().any(|seen| node_of(seen) == sight.node_name));
 }
 
 /// Who sees another directory than the others, in words. Most are taken to be right; of equally many, those of the
 /// first name.
-pub(super) fn disagreement(sights: &[Sight]) -> Option<String> {
+pub(super) fn disagreement(sights: &[DirectoryView]) -> Option<String> {
     let mut groups: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for Sight { node_name, directory_id } in sights {
+    for DirectoryView { node_name, directory_id } in sights {
         groups.entry(directory_id).or_default().push(&node_name.0);
     }
     let mut groups: Vec<Vec<&str>> = groups.into_values().collect();
@@ -49,11 +49,11 @@ mod tests {
     fn those_who_see_another_directory_are_named() {
         let mut sights = Vec::new();
         for (node, id) in [("m3", "aa"), ("m1", "bb"), ("m2", "aa"), ("m1", "cc")] {
-            note(&mut sights, Sight { node_name: node.into(), directory_id: id.into() });
+            note(&mut sights, DirectoryView { node_name: node.into(), directory_id: id.into() });
         }
         let words = disagreement(&sights).unwrap();
         assert!(words.starts_with("m1 and m2, m3 see different"), "{words}");
-        note(&mut sights, Sight { node_name: "m1".into(), directory_id: "aa".into() });
+        note(&mut sights, DirectoryView { node_name: "m1".into(), directory_id: "aa".into() });
         assert_eq!((disagreement(&sights), sights.len()), (None, 3));
         assert_eq!(disagreement(&[]), None);
     }

@@ -8,7 +8,7 @@ use lifeboat_crds::location::{AlteredArchive, CatalogPass, CatalogReport};
 use lifeboat_crds::{EtcdBackupLocationStatus, TaskError, Time};
 
 use super::current_answer;
-use crate::TrackedMember;
+use crate::TrackedAgent;
 use crate::event::EventDraft;
 use crate::retention::last_restore;
 
@@ -51,7 +51,7 @@ pub(super) fn note_pass(
 /// lies ahead is of a clock that is wrong.
 pub(super) fn forget_outdated(
     status: &mut EtcdBackupLocationStatus,
-    members: &[TrackedMember],
+    members: &[TrackedAgent],
     newest_loss: Option<Timestamp>,
     now: Timestamp,
 ) {
@@ -103,7 +103,7 @@ pub(super) fn words(pass: Option<&CatalogPass>) -> Option<String> {
 }
 
 /// What is said of archives whose schedule was renamed or deleted.
-pub(super) fn former_words(former: &BTreeMap<String, usize>) -> Option<String> {
+pub(super) fn former_schedules_note(former: &BTreeMap<String, usize>) -> Option<String> {
     let number: usize = former.values().sum();
     let (first, _) = former.first_key_value()?;
     let names: Vec<&str> = former.keys().take(NAMED_SCHEDULES).map(String::as_str).collect();
@@ -116,7 +116,7 @@ pub(super) fn former_words(former: &BTreeMap<String, usize>) -> Option<String> {
 }
 
 /// An event when a listing made records.
-pub(super) fn tell_imports(before: &EtcdBackupLocationStatus) -> Option<EventDraft> {
+pub(super) fn imports_event(before: &EtcdBackupLocationStatus) -> Option<EventDraft> {
     let (_, answer) = current_answer(before)?;
     let report = answer.catalog.as_ref().filter(|report| report.imported > 0)?;
     let is_news = before.catalog.as_ref().is_none_or(|pass| pass.pass_id != report.pass_id);
@@ -130,7 +130,7 @@ pub(super) fn tell_imports(before: &EtcdBackupLocationStatus) -> Option<EventDra
 }
 
 /// An event when a listing of everything found more objects that belong to no backup than the one before.
-pub(super) fn tell_orphans(before: &EtcdBackupLocationStatus) -> Option<EventDraft> {
+pub(super) fn orphans_event(before: &EtcdBackupLocationStatus) -> Option<EventDraft> {
     let (_, answer) = current_answer(before)?;
     let known = before.catalog.as_ref().map_or(0, |pass| pass.orphans);
     let report = answer.catalog.as_ref().filter(|report| report.is_full && report.orphans > known)?;

@@ -10,7 +10,7 @@ use lifeboat_crds::location::{CatalogPass, LocationResult};
 use lifeboat_crds::{Assignment, EtcdBackupLocationStatus, Reason, Task, Time};
 
 use crate::assignment::{choose_agent, has_fresh_agent, host_of, next_attempt, node_of};
-use crate::{SILENCE, TrackedMember, after, until};
+use crate::{SILENCE, TrackedAgent, after, until};
 
 /// Between probes of a location that works.
 pub(super) const PERIOD: Duration = Duration::from_secs(300);
@@ -42,7 +42,7 @@ pub(super) struct LocationTaskInput<'a> {
     /// What keeps it from being Ready.
     pub(super) trouble: Option<Reason>,
     pub(super) unready_for: Option<SignedDuration>,
-    pub(super) members: &'a [TrackedMember],
+    pub(super) members: &'a [TrackedAgent],
     pub(super) unchanged_for: Duration,
     pub(super) newest_completion: Option<Timestamp>,
     /// When a run on it last failed for a reason that may be the location's.
@@ -189,16 +189,16 @@ fn owners(status: &EtcdBackupLocationStatus) -> Option<&[String]> {
 }
 
 /// Whether a master with an agent is not yet among the owners.
-fn lacks_master(status: &EtcdBackupLocationStatus, members: &[TrackedMember]) -> bool {
+fn lacks_master(status: &EtcdBackupLocationStatus, members: &[TrackedAgent]) -> bool {
     let Some(owners) = owners(status) else { return false };
     let mut fresh = members.iter().filter(|seen| has_fresh_agent(seen));
     fresh.any(|seen| host_of(seen).is_some_and(|host| !owners.contains(host)))
 }
 
 /// Whether a master with an agent has not told yet which directory it sees, where others have.
-fn lacks_sight(status: &EtcdBackupLocationStatus, members: &[TrackedMember]) -> bool {
+fn lacks_sight(status: &EtcdBackupLocationStatus, members: &[TrackedAgent]) -> bool {
     let EtcdBackupLocationStatus { sights, .. } = status;
-    let has_told = |seen: &TrackedMember| sights.iter().any(|sight| sight.node_name == node_of(seen));
+    let has_told = |seen: &TrackedAgent| sights.iter().any(|sight| sight.node_name == node_of(seen));
     !sights.is_empty() && members.iter().any(|seen| has_fresh_agent(seen) && !has_told(seen))
 }
 

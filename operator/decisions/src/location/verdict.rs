@@ -9,7 +9,7 @@ use lifeboat_crds::{
 };
 
 use super::listing;
-use crate::conditions::{ReadyReason, ReadyState, Shown};
+use crate::conditions::{ConditionDraft, ReadyReason, ReadyState};
 
 /// Said for as long as the annotation is there: it is in etcd, and so in every backup.
 const REMOVE_TAKE_OVER: &str = "; remove the annotation etcd.lifeboat.dev/take-over now: a cluster restored from a \
@@ -103,7 +103,7 @@ impl LocationHealth {
         now: Timestamp,
         pass: Option<&CatalogPass>,
         notes: &[String],
-    ) -> Vec<Shown> {
+    ) -> Vec<ConditionDraft> {
         use ConditionType::{Available, Writable};
         match self {
             Self::Unknown { reason, message } => {
@@ -118,32 +118,37 @@ impl LocationHealth {
                 let mut shown = ReadyState::current(ReadyReason::Accepted, format!("{words}{more}")).shown();
                 shown.push(available("the last probe succeeded", pass));
                 shown.push(if *is_read_only {
-                    Shown::new(Writable, false, Reason::Accepted, "accessMode is ReadOnly: writing was not tried")
+                    ConditionDraft::new(
+                        Writable,
+                        false,
+                        Reason::Accepted,
+                        "accessMode is ReadOnly: writing was not tried",
+                    )
                 } else {
                     let words = format!("the last probe wrote and read back{more}");
-                    Shown::new(Writable, true, Reason::Accepted, words)
+                    ConditionDraft::new(Writable, true, Reason::Accepted, words)
                 });
                 shown
             }
             Self::Unwritable { reason, message } => {
                 let mut shown = outcome(*reason, message, since, now).shown();
                 shown.push(available("the location can be read", pass));
-                shown.push(Shown::new(Writable, false, *reason, message));
+                shown.push(ConditionDraft::new(Writable, false, *reason, message));
                 shown
             }
             Self::Unavailable { reason, message } => {
                 let mut shown = outcome(*reason, message, since, now).shown();
-                shown.push(Shown::new(Available, false, *reason, message));
-                shown.push(Shown::new(Writable, ConditionStatus::Unknown, *reason, message));
+                shown.push(ConditionDraft::new(Available, false, *reason, message));
+                shown.push(ConditionDraft::new(Writable, ConditionStatus::Unknown, *reason, message));
                 shown
             }
         }
     }
 
     /// Conditions of a location of which nothing is known.
-    pub(super) fn unknown_with(mut ready: Vec<Shown>, reason: Reason, message: &str) -> Vec<Shown> {
+    pub(super) fn unknown_with(mut ready: Vec<ConditionDraft>, reason: Reason, message: &str) -> Vec<ConditionDraft> {
         for type_ in [ConditionType::Available, ConditionType::Writable] {
-            ready.push(Shown::new(type_, ConditionStatus::Unknown, reason, message));
+            ready.push(ConditionDraft::new(type_, ConditionStatus::Unknown, reason, message));
         }
         ready
     }
@@ -166,13 +171,13 @@ impl LocationHealth {
 }
 
 /// It can be used all the same: what belongs to no backup shows in the reason alone.
-fn available(words: &str, pass: Option<&CatalogPass>) -> Shown {
+fn available(words: &str, pass: Option<&CatalogPass>) -> ConditionDraft {
     let orphans = pass.map_or(0, |pass| pass.orphans);
     let (reason, words) = match orphans {
         ..=0 => (Reason::Accepted, words.to_owned()),
         _ => (Reason::ArchiveOrphaned, format!("{words}; {orphans} objects in it belong to no backup (see Ready)")),
     };
-    Shown::new(ConditionType::Available, true, reason, words)
+    ConditionDraft::new(ConditionType::Available, true, reason, words)
 }
 
 /// Tasks assigned since the one that was answered last, without the newest: it may still be answered.

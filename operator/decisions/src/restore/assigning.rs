@@ -5,14 +5,14 @@ use lifeboat_crds::{Assignment, NodeName, Task, Time};
 
 use super::{RestoreEvaluation, RestoreTarget};
 use crate::assignment::{has_fresh_agent, member_obstacle, next_attempt, node_of};
-use crate::{LARGEST_SKEW, SILENCE, TrackedMember, after};
+use crate::{LARGEST_SKEW, SILENCE, TrackedAgent, after};
 
 /// [`SILENCE`], as the time of the clock is counted.
 const SILENCE_SECONDS: SignedDuration = SignedDuration::from_secs(SILENCE.as_secs().cast_signed());
 
 impl RestoreEvaluation<'_> {
     /// The masters that take part, as far as is known.
-    fn candidates(&self) -> impl Iterator<Item = &TrackedMember> {
+    fn candidates(&self) -> impl Iterator<Item = &TrackedAgent> {
         self.observed.members.iter().filter(|seen| self.asked.wants(&node_of(seen)))
     }
 
@@ -22,7 +22,7 @@ impl RestoreEvaluation<'_> {
             return self.choose_own(request);
         }
         let facts =
-            |seen: &TrackedMember| seen.member.status.as_ref().map(|status| status.facts.clone()).unwrap_or_default();
+            |seen: &TrackedAgent| seen.member.status.as_ref().map(|status| status.facts.clone()).unwrap_or_default();
         let able = self.candidates().filter(|seen| member_obstacle(seen).is_none());
         let best = able.min_by_key(|seen| {
             let facts = facts(seen);

@@ -6,8 +6,8 @@ use lifeboat_crds::{Assignment, EtcdRestore, Quantity, Time};
 use sha2::{Digest, Sha256};
 
 use super::RestoreEvaluation;
-use super::findings::{PlanGrounds, Planner, collect_findings, room_needed};
-use super::masters::{ListedMaster, tell_apart};
+use super::findings::{PlanAuthor, PlanInput, collect_findings, room_needed};
+use super::masters::{ListedMaster, classify_masters};
 
 /// How long the API is away when a small database is restored, seconds; the data is staged before that.
 const USUAL_OUTAGE: i64 = 12;
@@ -52,9 +52,9 @@ pub(super) fn lines<'f>(findings: impl Iterator<Item = &'f Finding>) -> Vec<Stri
 }
 
 /// The plan that all of this gives; nonce and code are for whoever asks for the approval.
-pub fn compose_plan(grounds: &PlanGrounds<'_>) -> RestorePlan {
-    let PlanGrounds { request, report, members, planner, now: _ } = grounds;
-    let masters = tell_apart(&report.members, members, &request.lost);
+pub fn compose_plan(grounds: &PlanInput<'_>) -> RestorePlan {
+    let PlanInput { request, report, members, planner, now: _ } = grounds;
+    let masters = classify_masters(&report.members, members, &request.lost);
     let findings = collect_findings(grounds, &masters);
     let planned = |masters: &[ListedMaster<'_>]| masters.iter().map(ListedMaster::planned).collect();
     let (blockers, warnings): (Vec<Finding>, Vec<Finding>) =
@@ -94,11 +94,11 @@ impl RestoreEvaluation<'_> {
         // The manifest knows best; where it lies is for the operator to say.
         let backup = PlannedBackup { location: resolved.location.clone(), ..report.backup.clone() };
         let uid = self.observed.restore.metadata.uid.as_deref().unwrap_or_default();
-        let composed = compose_plan(&PlanGrounds {
+        let composed = compose_plan(&PlanInput {
             request,
             report: &PlanReport { backup, ..report.clone() },
             members: &self.observed.members,
-            planner: Planner::Operator(self.observed),
+            planner: PlanAuthor::Operator(self.observed),
             now: self.now,
         });
         let plan = RestorePlan { nonce: Some(nonce(uid, assignment)), ..composed };

@@ -18,7 +18,7 @@ use super::masters::{ListedMaster, RestoreParticipants, answering_member};
 use super::versions::EtcdRelease;
 use crate::assignment::has_fresh_agent;
 use crate::conditions::{human_duration, is_true};
-use crate::{TrackedMember, after};
+use crate::{TrackedAgent, after};
 
 /// From this age on a backup is remarked upon.
 pub(super) const OLD: SignedDuration = SignedDuration::from_hours(24);
@@ -33,19 +33,19 @@ pub fn room_needed(size: i64) -> i64 {
 
 /// What a plan rests on.
 #[derive(Clone, Copy, Debug)]
-pub struct PlanGrounds<'o> {
+pub struct PlanInput<'o> {
     pub request: &'o ClusterRestore,
     /// What one master found out.
     pub report: &'o PlanReport,
     /// What is known of each master.
-    pub members: &'o [TrackedMember],
-    pub planner: Planner<'o>,
+    pub members: &'o [TrackedAgent],
+    pub planner: PlanAuthor<'o>,
     pub now: Timestamp,
 }
 
 /// Who makes a plan, and so what else can be known.
 #[derive(Clone, Copy, Debug)]
-pub enum Planner<'o> {
+pub enum PlanAuthor<'o> {
     /// The operator, by all that the API tells.
     Operator(&'o ObservedRestore<'o>),
     /// A human on a master, without the API.
@@ -55,7 +55,7 @@ pub enum Planner<'o> {
     },
 }
 
-impl Planner<'_> {
+impl PlanAuthor<'_> {
     /// Whether no approval helps against a finding. Without the API a restore may be the only way out: room and
     /// versions are left to the human there, for what does not fit is found as masters stage, or put back.
     pub(super) fn is_blocked_by(self, finding: &Finding) -> bool {
@@ -70,8 +70,8 @@ impl Planner<'_> {
 }
 
 /// Everything that was found.
-pub(super) fn collect_findings(grounds: &PlanGrounds<'_>, masters: &RestoreParticipants<'_>) -> Vec<Finding> {
-    let PlanGrounds { request, report, members, planner, now: _ } = grounds;
+pub(super) fn collect_findings(grounds: &PlanInput<'_>, masters: &RestoreParticipants<'_>) -> Vec<Finding> {
+    let PlanInput { request, report, members, planner, now: _ } = grounds;
     let RestoreParticipants { taking_part, lost, findings } = masters;
     let mut all = report.findings.clone();
     all.extend(findings.iter().cloned());
@@ -86,7 +86,7 @@ pub(super) fn collect_findings(grounds: &PlanGrounds<'_>, masters: &RestoreParti
     all.push(volumes(report.persistent_volumes.as_ref()));
     let lost_quorum = lost_quorum(taking_part.len(), lost.len());
     match planner {
-        Planner::Operator(observed) => {
+        PlanAuthor::Operator(observed) => {
             all.extend(lost_quorum);
             all.extend(taking_part.iter().filter_map(unable));
             all.extend(lost.iter().filter_map(|lost| answering(lost, members)));
@@ -96,7 +96,7 @@ pub(super) fn collect_findings(grounds: &PlanGrounds<'_>, masters: &RestoreParti
             all.extend(workers_by_hand(request, observed));
             all.extend(taking_part.iter().flat_map(|master| out_of_reach(master, grounds)));
         }
-        Planner::Master { lost_quorum_acknowledged } => {
+        PlanAuthor::Master { lost_quorum_acknowledged } => {
             all.extend(lost_quorum.filter(|_| !lost_quorum_acknowledged));
             all.push(unknown(taking_part));
         }
@@ -136,7 +136,7 @@ fn unable(master: &ListedMaster<'_>) -> Option<Finding> {
     Some(Finding::new(FindingKind::MasterUnable, format!("{node}: {obstacle}")))
 }
 
-fn answering(lost: &ListedMaster<'_>, members: &[TrackedMember]) -> Option<Finding> {
+fn answering(lost: &ListedMaster<'_>, members: &[TrackedAgent]) -> Option<Finding> {
     answering_member(lost, members).map(|_| {
         let node = &lost.node;
         let words = format!(
@@ -237,7 +237,7 @@ fn no_room(master: &ListedMaster<'_>, size: i64, needed: i64) -> Option<Finding>
 }
 
 /// Whether order, marks and decision can lie where they are to.
-fn coordination(grounds: &PlanGrounds<'_>, observed: &ObservedRestore<'_>) -> Option<Finding> {
+fn coordination(grounds: &PlanInput<'_>, observed: &ObservedRestore<'_>) -> Option<Finding> {
     let named = grounds.request.coordination_ref.as_ref().map(|named| &named.name);
     let name = named.unwrap_or(&grounds.report.backup.location);
     let Some(location) = observed.locations.get(name) else {
@@ -265,7 +265,7 @@ pub(super) fn other_restore_finding(other: &EtcdRestore) -> Option<Finding> {
     is_under_way.then(|| Finding::new(FindingKind::AnotherRestore, format!("restore {name} is under way")))
 }
 
-fn old_backup(grounds: &PlanGrounds<'_>) -> Option<Finding> {
+fn old_backup(grounds: &PlanInput<'_>) -> Option<Finding> {
     let taken = grounds.report.backup.time.as_ref()?.0;
     (after(taken, OLD) <= grounds.now).then(|| {
         let age = human_duration(grounds.now.duration_since(taken));
@@ -273,7 +273,7 @@ fn old_backup(grounds: &PlanGrounds<'_>) -> Option<Finding> {
     })
 }
 
-fn safety_backup(grounds: &PlanGrounds<'_>, observed: &ObservedRestore<'_>) -> Option<Finding> {
+fn safety_backup(grounds: &PlanInput<'_>, observed: &ObservedRestore<'_>) -> Option<Finding> {
     let backup = &grounds.report.backup;
     let status = |record: &EtcdBackup| record.status.clone().unwrap_or_default();
     let is_planned = |record: &EtcdBackup| {
@@ -302,7 +302,7 @@ pub fn safety_backup_finding(is_planned: bool, newer: Option<&str>) -> Option<Fi
 const NEAR_QUOTA_PERCENT: u64 = 80;
 
 /// What is to be known before a database of this size is restored below this quota; nothing where it is far from it.
-pub fn near_quota_words(size: u64, quota: u64) -> Option<String> {
+pub fn near_quota_warning(size: u64, quota: u64) -> Option<String> {
     (size > quota / 100 * NEAR_QUOTA_PERCENT).then(|| {
         format!(
             "the backup's database takes {}, and the quota of etcd is {}: what is in use of it may fill that, and \
@@ -315,7 +315,7 @@ pub fn near_quota_words(size: u64, quota: u64) -> Option<String> {
 
 fn near_quota(master: &ListedMaster<'_>, size: i64) -> Option<Finding> {
     let quota = master.facts()?.quota.as_ref()?.bytes().filter(|quota| *quota > 0)?;
-    let words = near_quota_words(u64::try_from(size).unwrap_or(0), quota)?;
+    let words = near_quota_warning(u64::try_from(size).unwrap_or(0), quota)?;
     Some(Finding::new(FindingKind::NearQuota, format!("{}: {words}", master.node)))
 }
 
@@ -343,7 +343,7 @@ fn workers_by_hand(request: &ClusterRestore, observed: &ObservedRestore<'_>) -> 
 }
 
 /// Locations of this restore that the executor on a master would not reach.
-fn out_of_reach(master: &ListedMaster<'_>, grounds: &PlanGrounds<'_>) -> Vec<Finding> {
+fn out_of_reach(master: &ListedMaster<'_>, grounds: &PlanInput<'_>) -> Vec<Finding> {
     let meeting = grounds.request.coordination_ref.as_ref().map(|named| &named.name);
     let is_used = |name: &String| *name == grounds.report.backup.location || Some(name) == meeting;
     let locations = master.facts().into_iter().flat_map(|facts| &facts.unreachable_locations);

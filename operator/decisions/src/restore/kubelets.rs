@@ -92,7 +92,7 @@ pub(super) fn under_way(status: &EtcdRestoreStatus) -> Option<&KubeletRestarts> 
 }
 
 /// The worker that is to be looked at for a restore: the one whose turn it is, or the next one.
-pub fn whose_turn(observed: &ObservedRestore<'_>) -> Option<NodeName> {
+pub fn worker_to_observe(observed: &ObservedRestore<'_>) -> Option<NodeName> {
     let restarts = under_way(observed.restore.status.as_ref()?).filter(|_| observed.may_restart_workers)?;
     if let Some((node, _)) = turn_of(restarts) {
         return Some(node.clone());
@@ -152,7 +152,7 @@ impl KubeletRestartInput<'_> {
 
     /// Whether a worker lives on after a pod that ended at a time; both are by the worker's own clock.
     fn is_back(&self, node: &NodeName, at: Timestamp) -> bool {
-        let writes = |lease: &&NodeLease| lease.node == *node && lease.is_heard_since(after(at, STEADY));
+        let writes = |lease: &&NodeLease| lease.node == *node && lease.is_renewed_since(after(at, STEADY));
         self.workers.iter().any(writes) && self.is_ready(node)
     }
 
@@ -165,7 +165,7 @@ impl KubeletRestartInput<'_> {
     fn begin_next(&self, restarts: &KubeletRestarts) -> KubeletRestarts {
         let Some(next) = next_of(&self.workers, restarts) else { return self.pass_on(restarts.clone()) };
         let node_name = Some(next.node.clone());
-        if next.is_heard_since(self.ended) && self.is_ready(&next.node) {
+        if next.is_renewed_since(self.ended) && self.is_ready(&next.node) {
             return KubeletRestarts { node_name, start_time: Some(Time(self.now)), ..restarts.clone() };
         }
         let is_looked_at = self.seen.is_some_and(|seen| seen.node == next.node);
@@ -207,7 +207,7 @@ impl RestoreEvaluation<'_> {
     }
 
     /// Goes on with that, where it is under way.
-    pub(super) fn go_on_restarting(&mut self, ended: Timestamp) {
+    pub(super) fn continue_restarts(&mut self, ended: Timestamp) {
         if !self.observed.may_restart_workers {
             self.leave_restarts("the operator may no longer do it (workers.restart.enabled in the chart's values)");
         }

@@ -21,7 +21,7 @@ pub struct NodeLease {
 
 impl NodeLease {
     /// Whether its kubelet wrote it after this time.
-    pub(super) fn is_heard_since(&self, time: Timestamp) -> bool {
+    pub(super) fn is_renewed_since(&self, time: Timestamp) -> bool {
         self.renewed.is_some_and(|renewed| renewed > time)
     }
 }

@@ -8,7 +8,7 @@ use lifeboat_crds::restore::PlannedBackup;
 use lifeboat_crds::{Condition, ConditionStatus, ConditionType, EtcdRestore, EtcdRestoreStatus, Reason, Task};
 
 use super::{ConditionsUpdate, RestoreEvaluation};
-use crate::conditions::{ReadyState, Shown, condition_since, is_true};
+use crate::conditions::{ConditionDraft, ReadyState, condition_since, is_true};
 use crate::event::EventDraft;
 
 /// Whether a restore, in the attempt that its status is of, is over. A plan with blockers is not: it is made again.
@@ -46,7 +46,7 @@ impl RestoreEvaluation<'_> {
             return ConditionsUpdate::Kept;
         }
         if let Some(told) = self.told() {
-            return self.end_as_told(&told);
+            return self.end_as_reported(&told);
         }
         if is_over(&self.status.conditions) {
             self.yield_restarts();
@@ -118,15 +118,15 @@ impl RestoreEvaluation<'_> {
     pub(super) fn fail(&mut self, reason: Reason, message: String) -> ConditionsUpdate {
         self.events.push(EventDraft::new(EventReason::RestoreFailed, format!("{reason}: {message}")));
         let mut shown = ReadyState::failed(reason, &message).shown();
-        shown.push(Shown::new(ConditionType::Failed, true, reason, message));
+        shown.push(ConditionDraft::new(ConditionType::Failed, true, reason, message));
         shown.extend(self.shown_before());
         ConditionsUpdate::Shown { shown, look_again: None }
     }
 
     /// Of the plan and its approval, what was shown before.
-    pub(super) fn shown_before(&self) -> Vec<Shown> {
+    pub(super) fn shown_before(&self) -> Vec<ConditionDraft> {
         let types = [ConditionType::PlanReady, ConditionType::Approved];
         let before = types.into_iter().filter_map(|type_| find(&self.status.conditions, type_));
-        before.filter_map(Shown::of_condition).collect()
+        before.filter_map(ConditionDraft::of_condition).collect()
     }
 }

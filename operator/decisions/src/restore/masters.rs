@@ -5,7 +5,7 @@ use lifeboat_crds::finding::FindingKind;
 use lifeboat_crds::member::MemberFacts;
 use lifeboat_crds::restore::{Finding, ListedMember, PlannedMember};
 
-use crate::TrackedMember;
+use crate::TrackedAgent;
 use crate::assignment::{has_fresh_agent, node_of};
 
 /// A member that etcd lists, and the master it is on.
@@ -13,7 +13,7 @@ use crate::assignment::{has_fresh_agent, node_of};
 pub(super) struct ListedMaster<'o> {
     pub(super) node: NodeName,
     pub(super) listed: &'o ListedMember,
-    pub(super) seen: Option<&'o TrackedMember>,
+    pub(super) seen: Option<&'o TrackedAgent>,
 }
 
 impl ListedMaster<'_> {
@@ -42,9 +42,9 @@ pub(super) struct RestoreParticipants<'o> {
 }
 
 /// Tells the members that etcd lists apart.
-pub(super) fn tell_apart<'o>(
+pub(super) fn classify_masters<'o>(
     listed: &'o [ListedMember],
-    seen: &'o [TrackedMember],
+    seen: &'o [TrackedAgent],
     lost: &[NodeName],
 ) -> RestoreParticipants<'o> {
     let mut masters = RestoreParticipants::default();
@@ -85,11 +85,11 @@ pub(super) fn tell_apart<'o>(
 }
 
 /// Whether anybody answers in the place of a lost master: itself, or another machine under its member's name.
-pub(super) fn answering_member<'o>(lost: &ListedMaster<'_>, seen: &'o [TrackedMember]) -> Option<&'o TrackedMember> {
-    let is_it = |seen: &&TrackedMember| node_of(seen) == lost.node || member_name(seen) == Some(&lost.listed.name);
+pub(super) fn answering_member<'o>(lost: &ListedMaster<'_>, seen: &'o [TrackedAgent]) -> Option<&'o TrackedAgent> {
+    let is_it = |seen: &&TrackedAgent| node_of(seen) == lost.node || member_name(seen) == Some(&lost.listed.name);
     seen.iter().filter(is_it).find(|seen| has_fresh_agent(seen))
 }
 
-fn member_name(seen: &TrackedMember) -> Option<&str> {
+fn member_name(seen: &TrackedAgent) -> Option<&str> {
     seen.member.status.as_ref()?.facts.name.as_deref()
 }

@@ -10,7 +10,7 @@ use super::composing::{code_of, lines, nonce};
 use super::findings::other_restore_finding;
 use super::{ConditionsUpdate, RestoreEvaluation};
 use crate::SILENCE;
-use crate::conditions::{ReadyReason, ReadyState, Shown};
+use crate::conditions::{ConditionDraft, ReadyReason, ReadyState};
 use crate::event::EventDraft;
 
 /// A plan for one member in words: what it would do, and how to start it.
@@ -40,7 +40,9 @@ impl RestoreEvaluation<'_> {
     pub(super) fn plan_member(&mut self, request: &MemberRestore) -> ConditionsUpdate {
         let member = MemberPlan::named(request.node_name.clone());
         let draft = RestorePlan { member: Some(member), ..RestorePlan::default() };
-        self.plan_upon(&draft, |run, assignment, result| Some(run.compose_member(assignment, result.member.as_ref()?)))
+        self.plan_from_report(&draft, |run, assignment, result| {
+            Some(run.compose_member(assignment, result.member.as_ref()?))
+        })
     }
 
     /// The plan as it is by what the agent found and what is seen of all masters now.
@@ -104,7 +106,7 @@ impl RestoreEvaluation<'_> {
             self.status.nodes_ready = Some("1/1".to_owned());
             self.events.push(EventDraft::new(EventReason::RestoreSucceeded, message.clone()));
             let mut shown = ReadyState::current(ReadyReason::Restored, message).shown();
-            shown.push(Shown::new(ConditionType::Complete, true, Reason::Restored, message));
+            shown.push(ConditionDraft::new(ConditionType::Complete, true, Reason::Restored, message));
             shown.extend(self.shown_before());
             return ConditionsUpdate::Shown { shown, look_again: None };
         }

@@ -9,7 +9,7 @@ use lifeboat_crds::restore::{ClusterRestore, NodeProgress, OrderReport, RestoreT
 use lifeboat_crds::{ConditionType, Reason, Task};
 
 use super::{ConditionsUpdate, RestoreEvaluation, RestoreTarget};
-use crate::conditions::{ReadyState, Shown};
+use crate::conditions::{ConditionDraft, ReadyState};
 use crate::event::EventDraft;
 use crate::{LARGEST_SKEW, after, until};
 
@@ -58,12 +58,12 @@ impl RestoreEvaluation<'_> {
     }
 
     /// Under way, upon an approval.
-    pub(super) fn shown_running(&self, words: String) -> Vec<Shown> {
+    pub(super) fn shown_running(&self, words: String) -> Vec<ConditionDraft> {
         let mut shown = ReadyState::waiting(Reason::Running, words).shown();
-        shown.push(Shown::new(ConditionType::PlanReady, true, Reason::Approved, "the plan was approved"));
+        shown.push(ConditionDraft::new(ConditionType::PlanReady, true, Reason::Approved, "the plan was approved"));
         let code = self.status.plan.as_ref().and_then(|plan| plan.approval_code.as_deref()).unwrap_or_default();
         let approved = format!("the plan {code} was approved");
-        shown.push(Shown::new(ConditionType::Approved, true, Reason::Approved, approved));
+        shown.push(ConditionDraft::new(ConditionType::Approved, true, Reason::Approved, approved));
         shown
     }
 

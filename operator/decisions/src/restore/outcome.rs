@@ -6,9 +6,9 @@ use lifeboat_crds::member::LastRestore;
 use lifeboat_crds::{ConditionType, EtcdRestoreSpec, Reason};
 
 use super::{ConditionsUpdate, RestoreEvaluation, RestoreTarget, workers};
-use crate::TrackedMember;
+use crate::TrackedAgent;
 use crate::assignment::node_of;
-use crate::conditions::{ReadyReason, ReadyState, Shown, is_true};
+use crate::conditions::{ConditionDraft, ReadyReason, ReadyState, is_true};
 use crate::event::EventDraft;
 
 /// How it ended.
@@ -33,13 +33,13 @@ impl RestoreReports<'_> {
     }
 }
 
-fn told_by(seen: &TrackedMember) -> Option<&LastRestore> {
+fn told_by(seen: &TrackedAgent) -> Option<&LastRestore> {
     seen.member.status.as_ref()?.facts.last_restore.as_ref()
 }
 
 /// What masters tell of an attempt of a request. Where one went on with the new data all do, whatever another that left
 /// before tells.
-fn told<'o>(members: &'o [TrackedMember], name: &str, attempt: i32) -> Option<RestoreReports<'o>> {
+fn told<'o>(members: &'o [TrackedAgent], name: &str, attempt: i32) -> Option<RestoreReports<'o>> {
     let own: Vec<&LastRestore> = members
         .iter()
         .filter_map(told_by)
@@ -69,7 +69,7 @@ impl<'o> RestoreEvaluation<'o> {
     }
 
     /// The end, as the masters tell it.
-    pub(super) fn end_as_told(&mut self, told: &RestoreReports<'_>) -> ConditionsUpdate {
+    pub(super) fn end_as_reported(&mut self, told: &RestoreReports<'_>) -> ConditionsUpdate {
         if let Some(words) = self.is_of_another(told) {
             return self.fail(Reason::AlreadyRestored, words);
         }
@@ -103,8 +103,8 @@ impl<'o> RestoreEvaluation<'o> {
     fn see_to_workers(&mut self, told: &RestoreReports<'_>) -> bool {
         let Some(ended) = told.ended_at() else { return false };
         let before = self.status.workers.clone();
-        self.see_workers(ended);
-        self.go_on_restarting(ended);
+        self.update_workers(ended);
+        self.continue_restarts(ended);
         self.status.workers != before
     }
 
@@ -150,7 +150,7 @@ impl<'o> RestoreEvaluation<'o> {
             self.events.push(EventDraft::new(EventReason::RestoreSucceeded, words.clone()));
         }
         let mut shown = ReadyState::current(ReadyReason::Restored, &words).shown();
-        shown.push(Shown::new(ConditionType::Complete, true, Reason::Restored, words));
+        shown.push(ConditionDraft::new(ConditionType::Complete, true, Reason::Restored, words));
         shown.extend(self.shown_before());
         ConditionsUpdate::Shown { shown, look_again: None }
     }
@@ -172,8 +172,8 @@ impl<'o> RestoreEvaluation<'o> {
             self.events.push(EventDraft::new(EventReason::RestoreRolledBack, words.clone()));
         }
         let mut shown = ReadyState::failed(Reason::RolledBack, &words).shown();
-        shown.push(Shown::new(ConditionType::Failed, true, Reason::RolledBack, &words));
-        shown.push(Shown::new(ConditionType::RolledBack, true, Reason::RolledBack, words));
+        shown.push(ConditionDraft::new(ConditionType::Failed, true, Reason::RolledBack, &words));
+        shown.push(ConditionDraft::new(ConditionType::RolledBack, true, Reason::RolledBack, words));
         shown.extend(self.shown_before());
         ConditionsUpdate::Shown { shown, look_again: None }
     }

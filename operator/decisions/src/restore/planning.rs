@@ -16,7 +16,7 @@ use super::member::member_advice;
 use super::source::{RestoreSourceLookup, resolve};
 use super::{ConditionsUpdate, RestoreEvaluation, RestoreTarget};
 use crate::backup::is_permanent;
-use crate::conditions::{ReadyState, Shown, condition_since, end_of_grace, human_duration, unready_since};
+use crate::conditions::{ConditionDraft, ReadyState, condition_since, end_of_grace, human_duration, unready_since};
 use crate::event::EventDraft;
 use crate::{SILENCE, until};
 
@@ -73,7 +73,7 @@ impl RestoreEvaluation<'_> {
             self.status.plan = None;
         }
         let draft = RestorePlan { backup: Some(backup.clone()), ..RestorePlan::default() };
-        self.plan_upon(&draft, |run, assignment, result| {
+        self.plan_from_report(&draft, |run, assignment, result| {
             let report = result.plan.as_ref().filter(|report| report.backup.backup_id == backup.backup_id)?;
             Some(run.compose(request, assignment, report, backup))
         })
@@ -81,7 +81,7 @@ impl RestoreEvaluation<'_> {
 
     /// Has an agent look, and makes the plan of what it reports. `draft` names what the plan is to be about; `compose`
     /// gives nothing where the report is about something else.
-    pub(super) fn plan_upon(
+    pub(super) fn plan_from_report(
         &mut self,
         draft: &RestorePlan,
         compose: impl Fn(&Self, &Assignment, &RestoreResult) -> Option<RestorePlan>,
@@ -159,13 +159,13 @@ impl RestoreEvaluation<'_> {
     /// Without a plan that could be approved.
     fn waits(&self, outcome: &ReadyState, look_again: Duration) -> ConditionsUpdate {
         let mut shown = outcome.shown();
-        shown.push(Shown::new(
+        shown.push(ConditionDraft::new(
             ConditionType::PlanReady,
             ConditionStatus::Unknown,
             Reason::Planning,
             "there is no plan yet",
         ));
-        shown.push(Shown::new(ConditionType::Approved, false, Reason::Planning, "there is no plan yet"));
+        shown.push(ConditionDraft::new(ConditionType::Approved, false, Reason::Planning, "there is no plan yet"));
         ConditionsUpdate::Shown { shown, look_again: Some(look_again) }
     }
 
@@ -210,10 +210,10 @@ impl RestoreEvaluation<'_> {
     fn refused(&self, plan: &RestorePlan, look_again: Duration) -> ConditionsUpdate {
         let words = refusal(plan);
         let mut shown = ReadyState::failed(Reason::PlanRefused, &words).shown();
-        shown.push(Shown::new(ConditionType::Failed, true, Reason::PlanRefused, &words));
-        shown.push(Shown::new(ConditionType::PlanReady, false, Reason::PlanRefused, &words));
+        shown.push(ConditionDraft::new(ConditionType::Failed, true, Reason::PlanRefused, &words));
+        shown.push(ConditionDraft::new(ConditionType::PlanReady, false, Reason::PlanRefused, &words));
         let approved = "a plan with blockers cannot be approved";
-        shown.push(Shown::new(ConditionType::Approved, false, Reason::PlanRefused, approved));
+        shown.push(ConditionDraft::new(ConditionType::Approved, false, Reason::PlanRefused, approved));
         ConditionsUpdate::Shown { shown, look_again: Some(look_again) }
     }
 
@@ -233,8 +233,13 @@ impl RestoreEvaluation<'_> {
             (Reason::ApprovalMismatch, words)
         };
         let mut shown = ReadyState::waiting(Reason::AwaitingApproval, &words).shown();
-        shown.push(Shown::new(ConditionType::PlanReady, true, Reason::AwaitingApproval, "the plan can be approved"));
-        shown.push(Shown::new(ConditionType::Approved, false, reason, words));
+        shown.push(ConditionDraft::new(
+            ConditionType::PlanReady,
+            true,
+            Reason::AwaitingApproval,
+            "the plan can be approved",
+        ));
+        shown.push(ConditionDraft::new(ConditionType::Approved, false, reason, words));
         ConditionsUpdate::Shown { shown, look_again: Some(RECHECK) }
     }
 
@@ -261,8 +266,13 @@ impl RestoreEvaluation<'_> {
     /// Approved, and yet not ordered for now.
     fn held_back(reason: Reason, words: &str) -> ConditionsUpdate {
         let mut shown = ReadyState::waiting(reason, words).shown();
-        shown.push(Shown::new(ConditionType::PlanReady, true, Reason::AwaitingApproval, "the plan can be approved"));
-        shown.push(Shown::new(ConditionType::Approved, false, reason, words));
+        shown.push(ConditionDraft::new(
+            ConditionType::PlanReady,
+            true,
+            Reason::AwaitingApproval,
+            "the plan can be approved",
+        ));
+        shown.push(ConditionDraft::new(ConditionType::Approved, false, reason, words));
         ConditionsUpdate::Shown { shown, look_again: Some(RECHECK) }
     }
 }

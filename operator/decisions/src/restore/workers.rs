@@ -19,7 +19,7 @@ const WATCHED: SignedDuration = SignedDuration::from_mins(10);
 /// Between looks at the leases.
 const LOOK: Duration = Duration::from_secs(15);
 /// Until leases are to be read again for a restore; nothing where they are not, or no more.
-pub fn next_look(status: &EtcdRestoreStatus, now: Timestamp) -> Option<Duration> {
+pub fn next_lease_check(status: &EtcdRestoreStatus, now: Timestamp) -> Option<Duration> {
     // One member came back, and nobody's revisions went.
     status.plan.as_ref().is_none_or(|plan| plan.member.is_none()).then_some(())?;
     let ended = condition_since(&status.conditions, ConditionType::Complete, ConditionStatus::True)?;
@@ -32,9 +32,9 @@ pub fn next_look(status: &EtcdRestoreStatus, now: Timestamp) -> Option<Duration>
 
 impl RestoreEvaluation<'_> {
     /// Takes down which workers were heard of since the restore ended.
-    pub(super) fn see_workers(&mut self, ended: Timestamp) {
+    pub(super) fn update_workers(&mut self, ended: Timestamp) {
         let Some(workers) = leases_of_workers(self.observed) else { return };
-        let silent = workers.iter().filter(|lease| !lease.is_heard_since(ended));
+        let silent = workers.iter().filter(|lease| !lease.is_renewed_since(ended));
         let mut silent: Vec<NodeName> = silent.map(|lease| lease.node.clone()).collect();
         let count = |number: usize| i32::try_from(number).unwrap_or(i32::MAX);
         let (total, back) = (count(workers.len()), count(workers.len() - silent.len()));

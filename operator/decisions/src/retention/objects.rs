@@ -110,9 +110,10 @@ pub fn decide_retention(observed: &ObservedRetention<'_>, now: Timestamp) -> Vec
         .map(|(name, location)| (name.as_str(), LocationRetentionState::of(name, location, *last_restore, now)))
         .collect();
     let unseen = LocationRetentionState::of("of its name", &LocationView::Missing, None, now);
-    let standing_of = |backup: &EtcdBackup| standings.get(backup.spec.location_ref.name.as_str()).unwrap_or(&unseen);
+    let retention_state_of =
+        |backup: &EtcdBackup| standings.get(backup.spec.location_ref.name.as_str()).unwrap_or(&unseen);
     let holdings: Vec<RetentionCandidate> =
-        judged.iter().map(|backup| holding_of(backup, standing_of(backup), observed, now)).collect();
+        judged.iter().map(|backup| holding_of(backup, retention_state_of(backup), observed, now)).collect();
     let view =
         RetentionInput { holdings: &holdings, policy: &schedule.spec.retention, zone: &zone, newest_run: *newest_run };
     let verdicts = judge_archives(&view, now);
@@ -132,7 +133,7 @@ pub fn decide_retention(observed: &ObservedRetention<'_>, now: Timestamp) -> Vec
     let marks = pairs.into_iter().filter_map(|(backup, verdict)| {
         // Where nothing can be reached nothing goes, and to say so of each archive would be as many writes with each
         // outage.
-        let LocationRetentionState { away, hold: _, pass_id } = standing_of(backup);
+        let LocationRetentionState { away, hold: _, pass_id } = retention_state_of(backup);
         if away.is_some() && !shows_expire(backup) {
             return None;
         }
@@ -145,7 +146,7 @@ pub fn decide_retention(observed: &ObservedRetention<'_>, now: Timestamp) -> Vec
         Some(ExpiryUpdate { name: name_of(backup), status })
     });
     // What an earlier schedule let go and was not gone when this one came, stays.
-    let earlier = backups.iter().filter(|backup| is_of_earlier(schedule, backup) && shows_expire(backup));
+    let earlier = backups.iter().filter(|backup| is_from_earlier_schedule(schedule, backup) && shows_expire(backup));
     let spared = earlier.map(|backup| {
         let before = backup.status.clone().unwrap_or_default();
         ExpiryUpdate { name: name_of(backup), status: EtcdBackupStatus { execution: None, expiry: None, ..before } }
@@ -171,7 +172,7 @@ fn is_subject(schedule: &EtcdBackupSchedule, backup: &EtcdBackup) -> bool {
     made_by == schedule.metadata.name.as_ref()
         && is_run
         && backup.is(ConditionType::Complete)
-        && !is_asked_to_go(backup)
+        && !is_deletion_requested(backup)
 }
 
 /// Whether a run is the schedule's own, or adopted by it. One that was deleted and applied again is another: what it
@@ -183,13 +184,13 @@ pub fn is_covered(schedule: &EtcdBackupSchedule, backup: &EtcdBackup) -> bool {
 }
 
 /// Whether an archive is of an earlier schedule of the same name, and stays.
-pub fn is_of_earlier(schedule: &EtcdBackupSchedule, backup: &EtcdBackup) -> bool {
+pub fn is_from_earlier_schedule(schedule: &EtcdBackupSchedule, backup: &EtcdBackup) -> bool {
     is_subject(schedule, backup) && !is_covered(schedule, backup)
 }
 
 /// Whether somebody asked, rightly, for the deletion of the archive, and nothing pins it. What was refused because of a
 /// pin does not come true when the pin goes.
-pub fn is_asked_to_go(backup: &EtcdBackup) -> bool {
+pub fn is_deletion_requested(backup: &EtcdBackup) -> bool {
     let asked = backup.metadata.annotations.as_ref().and_then(|annotations| annotations.get(label::DELETE_ARCHIVE));
     let status = backup.status.as_ref();
     let id = status.and_then(|status| status.backup_id.as_ref());
@@ -407,7 +408,7 @@ fn expiry_of(
 
 /// Whether an archive that others are let go upon is good and stays, by the object alone.
 pub fn is_remaining(backup: &EtcdBackup) -> bool {
-    worth_of(backup) == ArchiveHealth::Good && !shows_expire(backup) && !is_asked_to_go(backup)
+    worth_of(backup) == ArchiveHealth::Good && !shows_expire(backup) && !is_deletion_requested(backup)
 }
 
 /// Whether the store refused the last deletion; while the next one is under way, what is shown stays.

@@ -432,5 +432,8 @@ fn archives_of_an_earlier_schedule_of_the_name_stay_unless_they_are_adopted() {
     assert_eq!(said(&marks[1..]), ["b02 Expire kept by no rule (last 1)", "b01 Keep last 1"]);
     let adopting = decide_at(&again(json!({"spec": {"adoptArchives": true}})), &backups, place(), None);
     assert!(said(&adopting).contains(&"b03 Expire kept by no rule (last 1)".to_owned()), "{:?}", said(&adopting));
-    assert!(is_of_earlier(&again(json!({})), &backups[2]) && !is_of_earlier(&again(json!({})), &backups[1]));
+    assert!(
+        is_from_earlier_schedule(&again(json!({})), &backups[2])
+            && !is_from_earlier_schedule(&again(json!({})), &backups[1])
+    );
 }

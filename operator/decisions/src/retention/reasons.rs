@@ -98,8 +98,8 @@ fn days_words(days: i32) -> String {
 }
 
 /// A policy in words: `last 7, daily 7, weekly 4, monthly 6; none older than 30 days, but for the newest 3`.
-pub fn policy_words(policy: &Retention) -> String {
-    let rules = rules_words(policy);
+pub fn describe_policy(policy: &Retention) -> String {
+    let rules = describe_rules(policy);
     match policy.max_age_days {
         Some(days) => {
             format!("{rules}; none older than {}, but for the newest {}", days_words(days), policy.minimum_healthy)
@@ -119,7 +119,7 @@ const fn most_kept(policy: &Retention) -> i32 {
 }
 
 /// What keeps archives in words: `last 7, daily 7, weekly 4, monthly 6`; without any rule, what stays all the same.
-pub(super) fn rules_words(policy: &Retention) -> String {
+pub(super) fn describe_rules(policy: &Retention) -> String {
     let Retention {
         keep_last,
         keep_hourly,

@@ -9,7 +9,7 @@ use super::ObservedSchedule;
 use super::due::created_at;
 use super::records::{is_active, time_of};
 use crate::conditions::condition_since;
-use crate::location::may_be_to_blame;
+use crate::location::is_location_failure;
 
 /// The slot of the run that makes up for the last one: when the schedule became Ready, at `ready_since`.
 pub(super) fn slot_to_make_up(
@@ -42,5 +42,5 @@ fn has_failed_before(backup: &EtcdBackup, time: Timestamp) -> bool {
 }
 
 fn is_of_location(reason: Reason) -> bool {
-    reason == Reason::LocationMissing || may_be_to_blame(reason)
+    reason == Reason::LocationMissing || is_location_failure(reason)
 }

@@ -12,7 +12,7 @@ use crate::LocationView;
 use crate::conditions::{ReadyReason, ReadyState, is_true};
 use crate::cron::CronScheduleError;
 use crate::location::{refuses_archives, unsupported};
-use crate::retention::{is_of_earlier, policy_words};
+use crate::retention::{describe_policy, is_from_earlier_schedule};
 
 /// How the schedule stands.
 pub(super) fn judge_schedule(
@@ -72,7 +72,7 @@ fn judge_location(location: &EtcdBackupLocation, name: &str, policy: &Retention)
     match ready.status.as_str() {
         "True" => ReadyState::current(
             ReadyReason::Accepted,
-            format!("backups go to location {name}; kept are: {}", policy_words(policy)),
+            format!("backups go to location {name}; kept are: {}", describe_policy(policy)),
         ),
         "False" if is_true(conditions, ConditionType::Stalled) => ReadyState::failed(reason, words),
         "False" => ReadyState::troubled(reason, words),
@@ -82,7 +82,7 @@ fn judge_location(location: &EtcdBackupLocation, name: &str, policy: &Retention)
 
 /// What is said of archives of the schedule's name that its policy leaves alone.
 pub(super) fn earlier_words(schedule: &EtcdBackupSchedule, backups: &[&EtcdBackup]) -> Option<String> {
-    let number = backups.iter().filter(|backup| is_of_earlier(schedule, backup)).count();
+    let number = backups.iter().filter(|backup| is_from_earlier_schedule(schedule, backup)).count();
     (number > 0).then(|| {
         format!(
             "{number} archives of an earlier schedule of this name stay until somebody deletes them; with \

@@ -57,7 +57,7 @@ impl TransferFixture {
     async fn run(&self, transfer: SnapshotTransfer) -> Result<TransferredSnapshot, TransferError> {
         let store: Arc<dyn ObjectStore> = Arc::new(self.store.clone());
         let upload = begin_upload(&store, &key(), transfer.deadline, &self.cancel).await?;
-        upload.or_nothing(run_transfer(transfer, &upload, &self.progress, &self.cancel)).await
+        upload.abort_on_error(run_transfer(transfer, &upload, &self.progress, &self.cancel)).await
     }
 
     async fn stored(&self) -> Vec<u8> {

@@ -63,8 +63,8 @@ fn index() -> (HashKv, MemberHash) {
 }
 
 /// Five members of which the first is read; `m1` leads.
-fn five() -> Vec<ComparedMember> {
-    let members = (0..5).map(|index| ClusterMember {
+fn five() -> Vec<HashRequestTarget> {
+    let members = (0..5).map(|index| Member {
         id: EtcdMemberId(index),
         name: format!("m{index}"),
         peer_urls: vec![],
@@ -95,7 +95,7 @@ async fn members_are_asked_in_turn_the_leader_last_and_no_more_than_are_wanted()
     let asking = async |is_thorough: bool, differs: &'static str| {
         let (hash_kv, answer) = index();
         asked.lock().unwrap().clear();
-        let ask = async |whom: ComparedMember| {
+        let ask = async |whom: HashRequestTarget| {
             use std::sync::atomic::Ordering::SeqCst;
             asked.lock().unwrap().push(whom.name.clone());
             assert_eq!(at_once.fetch_add(1, SeqCst), 0, "two members would stand still at once");

@@ -118,7 +118,7 @@ pub fn wanted_config_file(facts: &HostFacts) -> Option<Result<PathBuf, String>> 
 }
 
 /// etcd's data directory as its manifest tells it, as a path of the host. Kublr's own files have a say there too.
-pub fn told_data_dir(facts: &HostFacts) -> Option<PathBuf> {
+pub fn configured_data_dir(facts: &HostFacts) -> Option<PathBuf> {
     told_by_manifest(facts)?.data_dir.filter(|_| facts.kublr == KublrFiles::default())
 }
 

@@ -72,7 +72,7 @@ fn platform_of_manifests(facts: &HostFacts, servers: &ManifestServers) -> Option
     signs.into_iter().find_map(|(is_seen, platform)| is_seen.then_some(platform))
 }
 
-pub fn no_etcd_words(facts: &HostFacts, servers: &ManifestServers, platform: Platform) -> String {
+pub fn no_etcd_message(facts: &HostFacts, servers: &ManifestServers, platform: Platform) -> String {
     let directory = facts.manifest_dir.display();
     let way_out = "for backups give --etcd-endpoint, --etcd-ca, --etcd-cert and --etcd-key";
     if let Some(words) = refused_etcd(facts, servers) {
@@ -160,7 +160,7 @@ fn refused_etcd(facts: &HostFacts, servers: &ManifestServers) -> Option<String> 
     })
 }
 
-pub fn restore_words(platform: Platform) -> Option<String> {
+pub fn unsupported_restore_message(platform: Platform) -> Option<String> {
     let (name, way) = match platform {
         Platform::StaticPods | Platform::Kublr => return None,
         Platform::K3s => ("a k3s server", "`k3s server --cluster-reset --cluster-reset-restore-path=…`"),

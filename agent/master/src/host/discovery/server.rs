@@ -3,7 +3,7 @@
 use super::{EtcdDiscovery, HostFacts};
 use crate::host::servers::{ManifestServer, ManifestServers, PROGRAMS};
 
-pub fn remark_on(servers: &ManifestServers, facts: &HostFacts, found: &mut EtcdDiscovery) {
+pub fn add_server_remarks(servers: &ManifestServers, facts: &HostFacts, found: &mut EtcdDiscovery) {
     let directory = facts.manifest_dir.display();
     let refused = servers.refused.iter();
     found.remarks.extend(refused.map(|(file, words)| format!("the kubelet does not take {directory}/{file}: {words}")));
@@ -35,7 +35,7 @@ fn other_words(server: &ManifestServer) -> String {
 }
 
 /// Programs of a control plane that more than one manifest starts, in words for whoever wants to restore it.
-pub fn started_twice(servers: &ManifestServers, facts: &HostFacts) -> Vec<String> {
+pub fn find_duplicate_programs(servers: &ManifestServers, facts: &HostFacts) -> Vec<String> {
     let words = |program: &str| {
         let found = servers.of(program);
         (found.len() > 1).then(|| {

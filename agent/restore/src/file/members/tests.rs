@@ -15,8 +15,8 @@ fn database(members: &[SnapshotMember], voters: Option<&[u64]>) -> Database {
     Database { members: members.to_vec(), conf_state, ..Database::default() }
 }
 
-fn member(name: &str, url: &str) -> OrderMember {
-    OrderMember { name: name.into(), peer_urls: vec![url.into()] }
+fn member(name: &str, url: &str) -> MemberAddress {
+    MemberAddress { name: name.into(), peer_urls: vec![url.into()] }
 }
 
 const A: &str = "https://a:2380";
@@ -24,9 +24,9 @@ const B: &str = "https://b:2380";
 const C: &str = "https://c:2380";
 
 /// What is decided on m0 at A, as `name=url` in order, or the words of the refusal.
-fn chosen(file: &Database, here: Option<&Database>, named: &[OrderMember], lost: &[&str]) -> Result<String, String> {
-    let (file, here) = (MemberList::read(file, None), here.map(|here| MemberList::read(here, None)));
-    let own = OwnMember { name: "m0".into(), peer_urls: vec![A.into()] };
+fn chosen(file: &Database, here: Option<&Database>, named: &[MemberAddress], lost: &[&str]) -> Result<String, String> {
+    let (file, here) = (StoredMembership::read(file, None), here.map(|here| StoredMembership::read(here, None)));
+    let own = MemberAddress { name: "m0".into(), peer_urls: vec![A.into()] };
     let lost: Vec<String> = lost.iter().map(|name| (*name).to_owned()).collect();
     let sources =
         MemberSources { file: &file, here: here.as_ref(), named, lost: &lost, own: &own, begins_alone: false };
@@ -107,8 +107,11 @@ fn an_archives_manifest_knows_names_and_votes_that_its_file_does_not() {
         .to_vec();
     for voters in [None, Some(&[1, 2][..])] {
         let file = database(&[listed(1, "m0", A), learner(2, "", B), listed(9, "gone", C)], voters);
-        let list = MemberList::read(&file, Some(&manifest));
-        assert_eq!(list, MemberList { voters: vec![member("m0", A), member("m1", B)], others: vec![], is_sure: true });
+        let list = StoredMembership::read(&file, Some(&manifest));
+        assert_eq!(
+            list,
+            StoredMembership { voters: vec![member("m0", A), member("m1", B)], others: vec![], is_sure: true }
+        );
     }
 }
 
@@ -116,19 +119,20 @@ fn an_archives_manifest_knows_names_and_votes_that_its_file_does_not() {
 #[test]
 fn members_that_etcd_would_not_take_are_refused_at_once() {
     let file = database(&[listed(1, "m0", A)], Some(&[1]));
-    let with = |other: OrderMember| chosen(&file, None, &[member("m0", A), other], &[]);
+    let with = |other: MemberAddress| chosen(&file, None, &[member("m0", A), other], &[]);
     is_refused(with(member("m0", B)), &["two members are called m0"]);
     is_refused(with(member("m1", "https://A:2380/")), &["two members have the peer URL"]);
     is_refused(with(member("a=b", B)), &["without = and commas"]);
     is_refused(with(member("m1", "https://b:2380/path")), &["no peer URL"]);
-    let several = OrderMember { name: "m1".into(), peer_urls: vec![C.into(), "HTTPS://b:2380/".into(), B.into()] };
+    let several = MemberAddress { name: "m1".into(), peer_urls: vec![C.into(), "HTTPS://b:2380/".into(), B.into()] };
     assert_eq!(with(several).unwrap(), "m0=https://a:2380 m1=https://b:2380,https://c:2380");
 }
 
 #[test]
 fn a_cluster_of_one_that_was_restored_without_flags_is_listed_where_it_is() {
     let left = database(&[listed(1, "default", "http://localhost:2380")], Some(&[1]));
-    let (file, own) = (MemberList::read(&left, None), OwnMember { name: "m0".into(), peer_urls: vec![A.into()] });
+    let (file, own) =
+        (StoredMembership::read(&left, None), MemberAddress { name: "m0".into(), peer_urls: vec![A.into()] });
     let sources =
         MemberSources { file: &file, here: Some(&file), named: &[], lost: &[], own: &own, begins_alone: true };
     assert_eq!(choose_members(&sources).unwrap(), [member("m0", A)]);

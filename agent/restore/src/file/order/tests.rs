@@ -1,14 +1,14 @@
 use lifeboat_snapshot::{ConfState, SnapshotMember};
 
-use super::super::members::MemberList;
+use super::super::members::StoredMembership;
 use super::*;
 
 fn member(id: u64, name: &str, url: &str) -> SnapshotMember {
     SnapshotMember { id, name: name.into(), peer_urls: vec![url.into()], client_urls: vec![], is_learner: false }
 }
 
-fn own(name: &str, url: &str) -> OwnMember {
-    OwnMember { name: name.into(), peer_urls: vec![url.into()] }
+fn own(name: &str, url: &str) -> MemberAddress {
+    MemberAddress { name: name.into(), peer_urls: vec![url.into()] }
 }
 
 fn database() -> Database {
@@ -21,18 +21,18 @@ fn database() -> Database {
     }
 }
 
-fn minted(own: &OwnMember, named: &[OrderMember], highest_seen: Option<i64>) -> Result<FileOrder, OrderError> {
+fn minted(own: &MemberAddress, named: &[MemberAddress], highest_seen: Option<i64>) -> Result<FileOrder, OrderError> {
     minted_of(&database(), own, (named, &[]), highest_seen)
 }
 
 fn minted_of(
     database: &Database,
-    own: &OwnMember,
-    (named, lost): (&[OrderMember], &[String]),
+    own: &MemberAddress,
+    (named, lost): (&[MemberAddress], &[String]),
     highest_seen: Option<i64>,
 ) -> Result<FileOrder, OrderError> {
-    let file = MemberList::read(database, None);
-    mint_order(&FileOrderInput {
+    let file = StoredMembership::read(database, None);
+    create_order(&FileOrderInput {
         sha256: [7; 32],
         size: 9,
         database,
@@ -59,7 +59,7 @@ fn a_node_that_is_no_member_is_refused_unless_the_administrator_names_the_member
         let words = minted(&stranger, &[], None).unwrap_err().to_string();
         assert!(words.contains("m0=https://a:2380") && words.contains("--member"), "{words}");
     }
-    let given = [OrderMember { name: "n0".into(), peer_urls: vec!["https://new:2380".into()] }];
+    let given = [MemberAddress { name: "n0".into(), peer_urls: vec!["https://new:2380".into()] }];
     let lost = ["m0", "m1"].map(str::to_owned);
     let minted = minted_of(&database(), &own("n0", "https://new:2380"), (&given, &lost), None);
     assert_eq!(minted.unwrap().members, given);
@@ -68,7 +68,7 @@ fn a_node_that_is_no_member_is_refused_unless_the_administrator_names_the_member
 /// One that still has its data would go on as a cluster of its own.
 #[test]
 fn no_member_of_the_file_is_left_out_unseen() {
-    let given = [OrderMember { name: "m0".into(), peer_urls: vec!["https://a:2380".into()] }];
+    let given = [MemberAddress { name: "m0".into(), peer_urls: vec!["https://a:2380".into()] }];
     let own = own("m0", "https://a:2380");
     assert_eq!(minted(&own, &given, None).unwrap_err(), OrderError::LeftOut("m1".into()));
     let without = minted_of(&database(), &own, (&given, &["m1".to_owned()]), None);

@@ -5,21 +5,21 @@ use std::sync::atomic::Ordering;
 
 use lifeboat_etcd::server::{LINES, RealEtcd, program};
 use lifeboat_master::data_volume::directories::{inode_number, rename_durably};
-use lifeboat_master::data_volume::layout::OwnMember;
-use lifeboat_master::data_volume::standstill::lock_database;
+use lifeboat_master::data_volume::exclusive_access::lock_database;
+use lifeboat_master::data_volume::layout::MemberAddress;
 use lifeboat_master::host::tools::EtcdMinorVersion;
 use rustix::fs::RenameFlags;
 use sha2::Digest;
 
 use super::*;
-use crate::file::journal::find_kept;
-use crate::file::members::{MemberList, MemberSources};
-use crate::file::order::{FileOrderInput, OrderMember, OrderSnapshot, mint_order};
+use crate::file::journal::find_kept_data;
+use crate::file::members::{MemberSources, StoredMembership};
+use crate::file::order::{FileOrderInput, OrderSnapshot, create_order};
 
 const PEER: &str = "https://10.0.0.1:2380";
 
-fn own(name: &str) -> OwnMember {
-    OwnMember { name: name.into(), peer_urls: vec![PEER.into()] }
+fn own(name: &str) -> MemberAddress {
+    MemberAddress { name: name.into(), peer_urls: vec![PEER.into()] }
 }
 
 struct FileRestoreFixture {
@@ -75,10 +75,10 @@ impl FileRestoreFixture {
 
     fn mint(&self, file: &Path) -> FileOrder {
         let proven = prove_snapshot(file, &self.stop, |_| Ok(())).unwrap();
-        let named = [OrderMember { name: "m0".into(), peer_urls: vec![PEER.into()] }];
+        let named = [MemberAddress { name: "m0".into(), peer_urls: vec![PEER.into()] }];
         // The server was one of its own, at another URL.
-        let file = MemberList::default();
-        mint_order(&FileOrderInput {
+        let file = StoredMembership::default();
+        create_order(&FileOrderInput {
             sha256: proven.sha256,
             size: proven.size,
             database: &proven.database,
@@ -214,7 +214,7 @@ async fn a_reinitialisation_that_waited_is_void_after_a_restore_and_its_data_is_
     assert!(!place.command().exists() && run.old().join("member").exists());
     let answer = CommandResult::read(&place.command_result()).unwrap().unwrap();
     assert!(answer.outcome == CommandOutcome::Failed && answer.message.contains("restored"), "{answer:?}");
-    assert_eq!(find_kept(place).unwrap(), [run.old()]);
+    assert_eq!(find_kept_data(place).unwrap(), [run.old()]);
 }
 
 #[tokio::test]
@@ -234,7 +234,7 @@ async fn one_whose_journal_cannot_be_read_is_put_aside_whole() {
     std::fs::remove_dir_all(directory.old_rejoin()).unwrap();
     assert!(matches!(bench.perform(), Ok(FileRestoreOutcome::Restored { .. })));
     assert!(!place.rejoin_directory().exists() && directory.old_rejoin().join("old/member").exists());
-    assert_eq!(find_kept(place).unwrap(), [directory.old_rejoin()]);
+    assert_eq!(find_kept_data(place).unwrap(), [directory.old_rejoin()]);
 }
 
 #[tokio::test]
@@ -325,7 +325,7 @@ fn some_order() -> FileOrder {
         },
         token: "t".into(),
         bump_to: 2,
-        members: vec![OrderMember { name: "m0".into(), peer_urls: vec![PEER.into()] }],
+        members: vec![MemberAddress { name: "m0".into(), peer_urls: vec![PEER.into()] }],
         minted: Timestamp::UNIX_EPOCH,
     }
 }
@@ -442,16 +442,16 @@ fn a_restore_that_the_release_began_ends_after_each_of_its_steps() {
 fn what_never_came_to_an_exchange_is_thrown_away_and_nothing_else() {
     let unbegun = BegunExchange::new(true, true, b"");
     let (place, directory) = (&unbegun.place, &unbegun.directory);
-    forget_unused(place).unwrap();
+    remove_unused_staging(place).unwrap();
     assert!(!directory.root.exists() && !directory.staged_wal().exists());
     assert!(std::fs::read(place.database()).unwrap() == b"old" && place.wal().join("0-0.wal").exists());
     // What somebody else put there, or what was begun.
     std::fs::create_dir_all(directory.old()).unwrap();
-    forget_unused(place).unwrap();
+    remove_unused_staging(place).unwrap();
     assert!(directory.old().exists());
     let begun = BegunExchange::new(true, false, b"");
     begun.write_released();
-    forget_unused(&begun.place).unwrap();
+    remove_unused_staging(&begun.place).unwrap();
     assert!(begun.directory.staged_member().exists());
 }
 
@@ -468,8 +468,8 @@ fn the_old_data_of_every_restore_is_kept() {
         write_records(&place, &id, &[ended(&id, Outcome::Committed)]).unwrap();
         assert!(was_restored(&place, &id).unwrap());
     }
-    forget_unused(&place).unwrap();
-    let kept = find_kept(&place).unwrap();
+    remove_unused_staging(&place).unwrap();
+    let kept = find_kept_data(&place).unwrap();
     assert_eq!(kept.len(), 8, "{kept:?}");
 }
 

@@ -6,9 +6,9 @@ use lifeboat_master::data_volume::member_run::{MemberRunDirectory, open_runs, st
 
 use super::{RestoreFollower, is_called_off};
 use crate::host_restores::HostRestoreError;
-use crate::host_restores::administrator::{CANCEL, ExecutorProgress, leave_wish};
+use crate::host_restores::administrator::{CANCEL, ExecutorProgress, write_administrator_request};
 use crate::host_restores::launch::{ExecutorKind, is_locked, launch_executor};
-use crate::host_restores::site::RestoreHost;
+use crate::host_restores::restore_host::RestoreHost;
 use crate::objects::RestoreTaskError;
 use crate::objects::reports::progress_at;
 
@@ -32,7 +32,7 @@ impl RestoreFollower {
             let is_wished = run.root().join(CANCEL).exists();
             if !is_wished && is_called_off(found.as_ref(), asked.attempt, self.followed.contains(id)) {
                 tracing::info!(restore = asked.name, "called off");
-                leave_wish(run.root(), CANCEL).map_err(HostRestoreError::from)?;
+                write_administrator_request(run.root(), CANCEL).map_err(HostRestoreError::from)?;
             }
         }
         Ok(!open.is_empty())

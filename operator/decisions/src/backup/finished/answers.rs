@@ -7,7 +7,7 @@ use lifeboat_crds::{ConditionStatus, ConditionType, Reason, Task, TaskError};
 use super::{FinishedBackupEvaluation, archive};
 use crate::backup::finished::pins::{PinSource, shown_pin};
 use crate::backup::{ArchiveObservation, catalog};
-use crate::conditions::{ReadyState, Shown, condition_since, is_true};
+use crate::conditions::{ConditionDraft, ReadyState, condition_since, is_true};
 use crate::event::EventDraft;
 
 impl FinishedBackupEvaluation<'_> {
@@ -28,14 +28,16 @@ impl FinishedBackupEvaluation<'_> {
     }
 
     /// Takes what the last listing of the location said of the archive in.
-    pub(super) fn take_sighting(&mut self) {
+    pub(super) fn apply_listing(&mut self) {
         if !is_true(&self.status.conditions, ConditionType::Complete) {
             return;
         }
-        let Some(news) = catalog::news(self.backup(), &self.status, &self.shown, &self.observed.sighting) else {
+        let Some(archive_state_change) =
+            catalog::archive_state_change(self.backup(), &self.status, &self.shown, &self.observed.sighting)
+        else {
             return;
         };
-        let catalog::ArchiveStateChange { outcome, phase, event } = news;
+        let catalog::ArchiveStateChange { outcome, phase, event } = archive_state_change;
         for type_ in [ConditionType::Ready, ConditionType::Stalled] {
             self.replace(type_, outcome.shown().into_iter().find(|shown| shown.type_ == type_));
         }
@@ -96,11 +98,11 @@ impl FinishedBackupEvaluation<'_> {
         let words = format!("{reason}: {message}");
         self.replace(
             ConditionType::Verified,
-            Some(Shown::new(ConditionType::Verified, false, Reason::VerificationFailed, words)),
+            Some(ConditionDraft::new(ConditionType::Verified, false, Reason::VerificationFailed, words)),
         );
     }
 
-    fn replace(&mut self, type_: ConditionType, shown: Option<Shown>) {
+    fn replace(&mut self, type_: ConditionType, shown: Option<ConditionDraft>) {
         self.shown.retain(|old| old.type_ != type_);
         self.shown.extend(shown);
     }

@@ -4,7 +4,7 @@ use lifeboat_crds::backup::PinFacts;
 use lifeboat_crds::{ConditionType, Reason, label};
 
 use super::FinishedBackupEvaluation;
-use crate::conditions::Shown;
+use crate::conditions::ConditionDraft;
 use crate::pin::cut;
 
 /// How a pin came to be known.
@@ -16,14 +16,14 @@ pub(in crate::backup) enum PinSource {
 
 /// The condition that shows a pin. One that was found in the bucket goes only when asked: an annotation that is not
 /// there may have been lost with an older copy of the API server's data, and the pin was meant for ever.
-pub(in crate::backup) fn shown_pin(pin: &PinFacts, source: PinSource) -> Option<Shown> {
+pub(in crate::backup) fn shown_pin(pin: &PinFacts, source: PinSource) -> Option<ConditionDraft> {
     let PinFacts { reason, time: _ } = pin;
     let words = reason.as_ref()?;
     let reason = match source {
         PinSource::Annotation => Reason::Pinned,
         PinSource::Bucket => Reason::ImportedFromCatalog,
     };
-    Some(Shown::new(ConditionType::Pinned, true, reason, words))
+    Some(ConditionDraft::new(ConditionType::Pinned, true, reason, words))
 }
 
 /// What `pin.json` is to become.
@@ -37,7 +37,7 @@ pub(super) enum PinUpdate {
 
 impl FinishedBackupEvaluation<'_> {
     /// The pin as the bucket has it, as far as is known.
-    pub(super) fn pinned(&self) -> Option<&Shown> {
+    pub(super) fn pinned(&self) -> Option<&ConditionDraft> {
         self.shown.iter().find(|shown| shown.type_ == ConditionType::Pinned)
     }
 
@@ -47,8 +47,8 @@ impl FinishedBackupEvaluation<'_> {
         wanted.or_else(|| self.pinned().map(|shown| shown.message.clone()))
     }
 
-    pub(super) fn pin_wish(&self) -> PinUpdate {
-        let is_by_annotation = |shown: &Shown| shown.reason == Reason::Pinned;
+    pub(super) fn requested_pin(&self) -> PinUpdate {
+        let is_by_annotation = |shown: &ConditionDraft| shown.reason == Reason::Pinned;
         let change = match (self.annotation(label::PIN), self.pinned()) {
             (Some(""), Some(_)) => true,
             (Some("") | None, None) => false,

@@ -9,7 +9,7 @@ use super::FinishedBackupEvaluation;
 use super::pins::PinUpdate;
 use crate::after;
 use crate::conditions::is_true;
-use crate::retention::is_asked_to_go;
+use crate::retention::is_deletion_requested;
 
 /// Between tries to verify an archive again, and after a store that holds an archive against deletion.
 const DAY: SignedDuration = SignedDuration::from_hours(24);
@@ -45,7 +45,7 @@ impl FollowUpTask {
 }
 
 /// Whether a task is one of a backup that is over.
-pub(super) const fn is_errand(task: Task) -> bool {
+pub(super) const fn is_follow_up_task(task: Task) -> bool {
     match task {
         Task::Verify | Task::Pin | Task::Delete => true,
         Task::Backup | Task::Import | Task::Probe | Task::Catalog | Task::Plan | Task::Order => false,
@@ -56,7 +56,7 @@ pub(super) const fn is_errand(task: Task) -> bool {
 pub(super) fn cause_of_deletion(backup: &EtcdBackup) -> String {
     let expiry = backup.status.as_ref().and_then(|status| status.expiry.as_ref());
     match expiry {
-        Some(expiry) if !is_asked_to_go(backup) => expiry.reasons.join(", "),
+        Some(expiry) if !is_deletion_requested(backup) => expiry.reasons.join(", "),
         Some(_) | None => format!("the annotation {} asked for it", label::DELETE_ARCHIVE),
     }
 }
@@ -80,7 +80,7 @@ impl FinishedBackupEvaluation<'_> {
         }
         let has_archive = is_true(&self.status.conditions, ConditionType::Complete);
         let is_missing = self.shown.iter().any(|shown| shown.reason == Reason::ArchiveMissing);
-        if has_archive && !is_missing && self.pin_wish() == PinUpdate::Change {
+        if has_archive && !is_missing && self.requested_pin() == PinUpdate::Change {
             return Some(FollowUpTask::Pin);
         }
         let is_pinned = self.pin().is_some();

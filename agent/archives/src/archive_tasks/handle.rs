@@ -70,7 +70,7 @@ impl ArchiveHandle {
     pub async fn manifest(&self) -> Result<Manifest, ArchiveTaskError> {
         let Self { store, cluster, backup, known, cancel } = self;
         let manifests = ClusterManifests { store: store.as_ref(), cluster, known, patience: PATIENCE, cancel };
-        match manifests.fetch_believed(backup).await {
+        match manifests.fetch_unaltered(backup).await {
             Ok(FoundManifest { manifest, signature: _ }) => Ok(manifest),
             Err(ManifestError::Store(StoreError::NotFound { .. })) => Err(self.gone()),
             Err(error) => Err(error.into()),

@@ -8,7 +8,7 @@ use lifeboat_crds::order::EtcdClusterId;
 use lifeboat_executor::{RestoreDirectory, find_restores, read_journal};
 use lifeboat_master::data_volume::identity::read_cluster_uids;
 use lifeboat_protocol::Ledger;
-use lifeboat_restore::host_restores::site::RestoreHost;
+use lifeboat_restore::host_restores::restore_host::RestoreHost;
 
 use crate::etcd_commands::fetch_cluster_uid;
 

@@ -1,7 +1,7 @@
 //! After the end: what the others may still need from this node. Pure.
 
 use crate::barrier;
-use crate::decided;
+use crate::learn_decision;
 use crate::next::{NextStep, WaitReason};
 use crate::observed::{DecisionSeen, Observed, OrderSeen, StoreView};
 use lifeboat_crds::mark::Outcome;
@@ -21,7 +21,7 @@ pub(crate) fn finish(seen: &Observed<'_>, outcome: Outcome) -> NextStep {
         (_, DecisionSeen::Made(_)) => NextStep::Wait(WaitReason::Owes),
         (_, DecisionSeen::Forged) => NextStep::Wait(WaitReason::ForgedDecision),
         (OrderSeen::Sealed, DecisionSeen::Absent) if seen.refused => NextStep::Wait(WaitReason::Owes),
-        (OrderSeen::Sealed, DecisionSeen::Absent) => decided::repeat(seen.journal, outcome.verdict()),
+        (OrderSeen::Sealed, DecisionSeen::Absent) => learn_decision::repeat(seen.journal, outcome.verdict()),
         (OrderSeen::Missing | OrderSeen::Other, DecisionSeen::Absent) => NextStep::Wait(WaitReason::Order),
     }
 }

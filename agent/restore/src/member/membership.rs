@@ -4,9 +4,9 @@ use std::time::{Duration, Instant};
 
 use etcd_client::MemberAddOptions;
 use lifeboat_etcd::client::{EtcdEndpoint, MemberClient};
-use lifeboat_etcd::status::{ClusterMember, EtcdMemberId, fetch_member};
-use lifeboat_master::data_volume::layout::OwnMember;
-use lifeboat_protocol::member::{ClusterSeen, MemberLock, OtherMember, OwnEntry};
+use lifeboat_etcd::status::{EtcdMemberId, Member, fetch_member};
+use lifeboat_master::data_volume::layout::MemberAddress;
+use lifeboat_protocol::member::{ClusterSeen, MemberLock, OwnEntry, PeerHealth};
 
 use crate::member::decision::{ClusterReport, check_alarms, check_leaving, check_quorum, others_of, own_entry};
 use crate::member::quorum::{self, QuorumClient, RejoinLock, RejoinNonce};
@@ -16,17 +16,17 @@ const RENEW_EVERY: Duration = Duration::from_secs(40);
 const ASK_AGAIN: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Debug, Default)]
-pub struct OthersReport {
-    members: Vec<ClusterMember>,
+pub struct MembershipReport {
+    members: Vec<Member>,
     own: Option<OwnEntry>,
-    others: Vec<OtherMember>,
+    others: Vec<PeerHealth>,
     agree: bool,
     pub db_size: u64,
     pub complaint: Option<String>,
 }
 
-impl OthersReport {
-    fn of(cluster: ClusterReport, began_in: &str, own: &OwnMember, leads: bool, is_leaving: bool) -> Self {
+impl MembershipReport {
+    fn of(cluster: ClusterReport, began_in: &str, own: &MemberAddress, leads: bool, is_leaving: bool) -> Self {
         let entry = own_entry(&cluster.members, &own.peer_urls);
         let own_id = entry.map(|member| member.id);
         let others = others_of(&cluster, own_id);
@@ -72,9 +72,9 @@ impl OthersReport {
     }
 }
 
-pub struct OtherMembers {
+pub struct MembershipClient {
     quorum: QuorumClient,
-    own: OwnMember,
+    own: MemberAddress,
     nonce: RejoinNonce,
     /// When the lock was taken or renewed last; nothing while it is not ours.
     renewed: Option<Instant>,
@@ -82,9 +82,9 @@ pub struct OtherMembers {
     refused: Option<(Instant, String)>,
 }
 
-impl OtherMembers {
+impl MembershipClient {
     /// No lock is held yet. One that an executor held which was killed is taken over: it has this member's name.
-    pub fn new(endpoint: &EtcdEndpoint, endpoints: Vec<String>, own: &OwnMember) -> Self {
+    pub fn new(endpoint: &EtcdEndpoint, endpoints: Vec<String>, own: &MemberAddress) -> Self {
         let nonce = RejoinNonce::new(&own.name, rand::random());
         Self { quorum: QuorumClient::new(endpoint, endpoints), own: own.clone(), nonce, renewed: None, refused: None }
     }
@@ -95,10 +95,10 @@ impl OtherMembers {
     }
 
     /// Asks what they see. `is_leaving` once this member may have been removed.
-    pub async fn look(&self, began_in: &str, leads: bool, is_leaving: bool) -> OthersReport {
+    pub async fn look(&self, began_in: &str, leads: bool, is_leaving: bool) -> MembershipReport {
         match self.quorum.observe(&self.own.peer_urls).await {
-            Ok(cluster) => OthersReport::of(cluster, began_in, &self.own, leads, is_leaving),
-            Err(words) => OthersReport { complaint: Some(words), ..OthersReport::default() },
+            Ok(cluster) => MembershipReport::of(cluster, began_in, &self.own, leads, is_leaving),
+            Err(words) => MembershipReport { complaint: Some(words), ..MembershipReport::default() },
         }
     }
 
@@ -176,21 +176,21 @@ mod tests {
     fn the_others_are_told_apart_from_this_one_and_a_restored_cluster_from_the_one_it_began_in() {
         let mut cluster = cluster(3, &[]);
         cluster.members[0] = member(1, "", true);
-        let own = OwnMember { name: "m1".into(), peer_urls: vec!["https://10.0.0.1:2380".into()] };
+        let own = MemberAddress { name: "m1".into(), peer_urls: vec!["https://10.0.0.1:2380".into()] };
         let began_in = cluster.id.to_string();
-        let sight = OthersReport::of(cluster.clone(), &began_in, &own, false, false);
-        let well = OtherMember { healthy: true, learner: false, started: true };
+        let sight = MembershipReport::of(cluster.clone(), &began_in, &own, false, false);
+        let well = PeerHealth { healthy: true, learner: false, started: true };
         assert_eq!(
             (sight.entry(), &sight.others[..], sight.agree),
             (Some((EtcdMemberId(1), true)), &[well, well][..], true)
         );
         let expected = "m1=https://10.0.0.1:2380,m2=https://10.0.0.2:2380,m3=https://10.0.0.3:2380";
         assert_eq!((sight.complaint.clone(), sight.initial_cluster("m1").as_deref()), (None, Some(expected)));
-        let restored = OthersReport::of(cluster.clone(), "another", &own, false, false);
+        let restored = MembershipReport::of(cluster.clone(), "another", &own, false, false);
         assert!(!restored.agree && restored.complaint.unwrap().contains("were they restored"));
         cluster.others[0].complaint = Some("no answer".to_owned());
-        let sick = OthersReport::of(cluster, &began_in, &own, false, false);
+        let sick = MembershipReport::of(cluster, &began_in, &own, false, false);
         assert!(sick.agree && !sick.others[0].healthy && sick.complaint.unwrap().contains("m2: no answer"));
-        assert!(matches!(OthersReport::default().seen(), ClusterSeen::Silent));
+        assert!(matches!(MembershipReport::default().seen(), ClusterSeen::Silent));
     }
 }

@@ -7,7 +7,7 @@ use lifeboat_master::node::NodeArguments;
 use lifeboat_restore::host_restores::HostRestoreError;
 use lifeboat_restore::host_restores::administrator::{self, RELEASE};
 use lifeboat_restore::host_restores::local_status::only_open;
-use lifeboat_restore::host_restores::site::find_site;
+use lifeboat_restore::host_restores::restore_host::discover_restore_host;
 
 /// Flags of `restore cancel` and `restore release`.
 #[derive(Debug, clap::Args)]
@@ -25,12 +25,12 @@ pub async fn run(
     out: &mut (dyn Write + Send),
 ) -> Result<(), HostRestoreError> {
     let RestoreRequestArguments { restore, site } = arguments;
-    let site = find_site(site).await?;
+    let site = discover_restore_host(site).await?;
     let standing = only_open(&site, restore.as_ref())?;
     if name == RELEASE && !standing.holds_before_release {
         return Err(HostRestoreError::Refused("this restore does not hold before its release".to_owned()));
     }
-    administrator::leave_wish(standing.directory.root(), name)?;
+    administrator::write_administrator_request(standing.directory.root(), name)?;
     let words = if name == RELEASE {
         "this master goes on as soon as the restore is committed. Say it on every other master too"
     } else {

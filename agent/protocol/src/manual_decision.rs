@@ -12,16 +12,16 @@ use lifeboat_crds::mark::{Outcome, Verdict};
 use crate::ledger::Ledger;
 use crate::seat::{Seat, Seats};
 
-/// Other names of the same, for callers that use them.
+// The names of release 0.1.0.
 #[doc(hidden)]
-pub use self::ManualVerdict as Word;
+pub use self::{JournalJudgement as Judgement, ManualVerdict as Word};
 
 /// What a human brings to a node. Only [`judge`] and an authentic decision make one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct ManualVerdict(pub(crate) WordContent);
+pub struct ManualVerdict(pub(crate) ManualVerdictContent);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum WordContent {
+pub(crate) enum ManualVerdictContent {
     /// This was decided, and here is the proof.
     Proven(Verdict),
     /// Nothing else can have been decided, as all the journals say together.
@@ -33,20 +33,20 @@ pub(crate) enum WordContent {
 impl ManualVerdict {
     /// The word of an authentic `decision.json`, copied from another node or from the bucket.
     pub const fn decision(verdict: Verdict) -> Self {
-        Self(WordContent::Proven(verdict))
+        Self(ManualVerdictContent::Proven(verdict))
     }
 
     /// What to obey; `None` to go on with the store.
     pub const fn verdict(self) -> Option<Verdict> {
         match self.0 {
-            WordContent::Proven(verdict) | WordContent::Judged(verdict) => Some(verdict),
-            WordContent::Resume => None,
+            ManualVerdictContent::Proven(verdict) | ManualVerdictContent::Judged(verdict) => Some(verdict),
+            ManualVerdictContent::Resume => None,
         }
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Judgement {
+pub enum JournalJudgement {
     /// This, to every node. Where both decisions were attempted it tells them to go on with the store.
     Tell(ManualVerdict),
     Missing(Seats),
@@ -58,27 +58,27 @@ pub enum Judgement {
 }
 
 /// Judges the journals of all members, by seat; `None` for one that is not at hand.
-pub fn judge(journals: &[Option<Ledger>]) -> Judgement {
+pub fn judge(journals: &[Option<Ledger>]) -> JournalJudgement {
     let proves = |verdict| journals.iter().flatten().any(|journal| proven(journal) == Some(verdict));
     match (proves(Verdict::Commit), proves(Verdict::Rollback)) {
-        (true, true) => return Judgement::Contradiction,
-        (true, false) => return Judgement::Tell(ManualVerdict(WordContent::Proven(Verdict::Commit))),
-        (false, true) => return Judgement::Tell(ManualVerdict(WordContent::Proven(Verdict::Rollback))),
+        (true, true) => return JournalJudgement::Contradiction,
+        (true, false) => return JournalJudgement::Tell(ManualVerdict(ManualVerdictContent::Proven(Verdict::Commit))),
+        (false, true) => return JournalJudgement::Tell(ManualVerdict(ManualVerdictContent::Proven(Verdict::Rollback))),
         (false, false) => {}
     }
     let missing = seats(journals, |journal| journal.is_none());
     if !missing.is_empty() {
-        return Judgement::Missing(missing);
+        return JournalJudgement::Missing(missing);
     }
     let moving = seats(journals, |journal| journal.is_some_and(|journal| !journal.surrendered));
     if !moving.is_empty() {
-        return Judgement::NotSurrendered(moving);
+        return JournalJudgement::NotSurrendered(moving);
     }
     let attempted = |verdict| journals.iter().flatten().any(|journal| journal.attempted.of(verdict));
-    Judgement::Tell(ManualVerdict(match (attempted(Verdict::Commit), attempted(Verdict::Rollback)) {
-        (false, _) => WordContent::Judged(Verdict::Rollback),
-        (true, false) => WordContent::Judged(Verdict::Commit),
-        (true, true) => WordContent::Resume,
+    JournalJudgement::Tell(ManualVerdict(match (attempted(Verdict::Commit), attempted(Verdict::Rollback)) {
+        (false, _) => ManualVerdictContent::Judged(Verdict::Rollback),
+        (true, false) => ManualVerdictContent::Judged(Verdict::Commit),
+        (true, true) => ManualVerdictContent::Resume,
     }))
 }
 

@@ -5,11 +5,11 @@ use lifeboat_crds::journal::Record;
 use lifeboat_crds::mark::{Reason, Verdict};
 
 use crate::barrier;
-use crate::decided::{self, KnownDecision};
-use crate::early;
+use crate::fully_stopped;
+use crate::give_up;
+use crate::learn_decision::{self, KnownDecision};
 use crate::next::{Effect, NextStep, WaitReason};
 use crate::observed::{DecisionSeen, EtcdState, Observed, StoreReading, StoreView};
-use crate::quiet;
 use crate::serve;
 
 /// Learns the decision, or has one made. This node's own safety goes before both: whatever the store does, no API
@@ -18,12 +18,12 @@ pub(crate) fn await_decision(seen: &Observed<'_>) -> NextStep {
     if let Some(next) = safety(seen) {
         return next;
     }
-    match decided::known(seen) {
-        KnownDecision::Decided(verdict, from) => return decided::learn(verdict, from),
+    match learn_decision::known(seen) {
+        KnownDecision::Decided(verdict, from) => return learn_decision::learn(verdict, from),
         KnownDecision::Contradicts => return NextStep::Wait(WaitReason::Contradiction),
         KnownDecision::Nothing => {}
     }
-    if let Some(next) = decided::hand_over(seen) {
+    if let Some(next) = learn_decision::hand_over(seen) {
         return next;
     }
     let start = serve::run_alone(seen).filter(may_be_done);
@@ -41,8 +41,8 @@ pub(crate) fn await_decision(seen: &Observed<'_>) -> NextStep {
 /// What is missing on this node for undecided data to be left to itself.
 pub(crate) fn safety(seen: &Observed<'_>) -> Option<NextStep> {
     match seen.host.etcd {
-        EtcdState::Alone => quiet::missing_beside_new(&seen.host),
-        EtcdState::Stopped | EtcdState::Full => quiet::missing(&seen.host),
+        EtcdState::Alone => fully_stopped::missing_beside_new(&seen.host),
+        EtcdState::Stopped | EtcdState::Full => fully_stopped::missing(&seen.host),
     }
 }
 
@@ -59,7 +59,7 @@ fn may_be_done(next: &NextStep) -> bool {
 /// The decision that this node would write now. A journal that a human holds must not change under their hands, so a
 /// surrendered node writes none.
 fn wanted(seen: &Observed<'_>) -> Option<(Verdict, Reason)> {
-    let reading = decided::undecided(seen)?;
+    let reading = learn_decision::undecided(seen)?;
     if seen.journal.surrendered {
         return None;
     }
@@ -78,7 +78,7 @@ fn wanted(seen: &Observed<'_>) -> Option<(Verdict, Reason)> {
         (barrier::has_left(reading.marks), Reason::PeerLeft),
         (seen.lost_answers, Reason::LostMemberAnswers),
         (seen.failure.is_some_and(|failure| failure.permanent), Reason::StepFailed),
-        (early::is_late(seen) && !all_verified, Reason::DeadlineExceeded),
+        (give_up::is_late(seen) && !all_verified, Reason::DeadlineExceeded),
     ];
     match reasons.into_iter().find_map(|(holds, reason)| holds.then_some(reason)) {
         Some(reason) => Some((Verdict::Rollback, reason)),
@@ -102,7 +102,7 @@ fn reason_to_wait(seen: &Observed<'_>) -> WaitReason {
         StoreView::Answers(StoreReading { order: _, decision: DecisionSeen::Forged, marks: _ }) => {
             WaitReason::ForgedDecision
         }
-        StoreView::Answers(reading) => match decided::undecided(seen) {
+        StoreView::Answers(reading) => match learn_decision::undecided(seen) {
             None => WaitReason::Order,
             Some(_) if seen.journal.surrendered => WaitReason::Hand,
             Some(_) if seen.refused => WaitReason::Refused,

@@ -9,7 +9,7 @@ use lifeboat_master::control_plane::pods::StaticPodFiles;
 use lifeboat_master::data_volume::layout::EtcdDirectories;
 use lifeboat_master::data_volume::member_run::open_runs;
 use lifeboat_master::host::discovery::Platform;
-use lifeboat_master::host::files::{HostOptions, is_one_directory, read_facts, told_manifest_dir};
+use lifeboat_master::host::files::{HostOptions, configured_manifest_dir, is_one_directory, read_facts};
 use lifeboat_master::host::guard_directory::GuardDirectory;
 use lifeboat_master::node::{LocalMaster, NodeArguments};
 
@@ -69,7 +69,9 @@ impl RestoreHost {
             return Ok(());
         }
         let options = self.given.options();
-        let (Some(given), Some(told)) = (options.manifest_dir, told_manifest_dir(&options.root)) else { return Ok(()) };
+        let (Some(given), Some(told)) = (options.manifest_dir, configured_manifest_dir(&options.root)) else {
+            return Ok(());
+        };
         if given == told || is_one_directory(&options.root, &given, &told) {
             return Ok(());
         }
@@ -87,7 +89,7 @@ impl RestoreHost {
 }
 
 /// Discovers this master. Where a restore holds its manifests, their copies are read in their place.
-pub async fn find_site(given: NodeArguments) -> Result<RestoreHost, HostRestoreError> {
+pub async fn discover_restore_host(given: NodeArguments) -> Result<RestoreHost, HostRestoreError> {
     let options = given.options();
     let facts = read_facts(&options.root, options.manifest_dir.as_deref());
     let followed = options.root.resolve(&facts.manifest_dir);
@@ -188,7 +190,7 @@ pub mod tests {
     }
 
     async fn site_told(root: &Path, more: Option<&str>) -> Result<RestoreHost, HostRestoreError> {
-        find_site(given(root, more)).await
+        discover_restore_host(given(root, more)).await
     }
 
     pub fn given(root: &Path, more: Option<&str>) -> NodeArguments {

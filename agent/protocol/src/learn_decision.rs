@@ -1,19 +1,19 @@
 //! Learning the decision: from the store, which counts, or from a human where the store does not say; and making sure
 //! that the store goes on saying it. Pure.
 
-use lifeboat_crds::journal::{Record, Source};
+use lifeboat_crds::journal::{DecisionSource, Record};
 use lifeboat_crds::mark::{Reason, Verdict};
 
 use crate::barrier::{self, MarkedDecision};
-use crate::hand::WordContent;
 use crate::ledger::Ledger;
+use crate::manual_decision::ManualVerdictContent;
 use crate::next::{NextStep, WaitReason};
 use crate::observed::{DecisionSeen, Observed, OrderSeen, StoreReading, StoreView};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum KnownDecision {
     Nothing,
-    Decided(Verdict, Source),
+    Decided(Verdict, DecisionSource),
     Contradicts,
 }
 
@@ -34,7 +34,7 @@ pub(crate) fn known(seen: &Observed<'_>) -> KnownDecision {
         StoreView::Silent => MarkedDecision::Nothing,
     };
     match told {
-        MarkedDecision::One(verdict) => KnownDecision::Decided(verdict, Source::Store),
+        MarkedDecision::One(verdict) => KnownDecision::Decided(verdict, DecisionSource::Store),
         MarkedDecision::Both => KnownDecision::Contradicts,
         MarkedDecision::Nothing => by_hand(seen),
     }
@@ -45,14 +45,18 @@ pub(crate) fn known(seen: &Observed<'_>) -> KnownDecision {
 fn by_hand(seen: &Observed<'_>) -> KnownDecision {
     let (surrendered, attempted_commit) = (seen.journal.surrendered, seen.journal.attempted.commit);
     match seen.wishes.hand.map(|word| word.0) {
-        Some(WordContent::Proven(verdict)) => KnownDecision::Decided(verdict, Source::Hand),
-        Some(WordContent::Judged(Verdict::Rollback)) if surrendered && attempted_commit => KnownDecision::Contradicts,
-        Some(WordContent::Judged(verdict)) if surrendered => KnownDecision::Decided(verdict, Source::Hand),
-        Some(WordContent::Judged(_) | WordContent::Resume) | None => KnownDecision::Nothing,
+        Some(ManualVerdictContent::Proven(verdict)) => KnownDecision::Decided(verdict, DecisionSource::Hand),
+        Some(ManualVerdictContent::Judged(Verdict::Rollback)) if surrendered && attempted_commit => {
+            KnownDecision::Contradicts
+        }
+        Some(ManualVerdictContent::Judged(verdict)) if surrendered => {
+            KnownDecision::Decided(verdict, DecisionSource::Hand)
+        }
+        Some(ManualVerdictContent::Judged(_) | ManualVerdictContent::Resume) | None => KnownDecision::Nothing,
     }
 }
 
-pub(crate) fn learn(verdict: Verdict, from: Source) -> NextStep {
+pub(crate) fn learn(verdict: Verdict, from: DecisionSource) -> NextStep {
     NextStep::Record(Record::Learned { verdict, from })
 }
 
@@ -64,7 +68,7 @@ pub(crate) fn confirm(seen: &Observed<'_>, verdict: Verdict) -> NextStep {
     let is_shown = barrier::own(reading.marks, seen.terms.seat).learned == Some(verdict);
     match (reading.order, reading.decision) {
         // A human's word, or a decision that was lost before anybody carried it out: what lies in the store counts.
-        (_, DecisionSeen::Made(other)) if other != verdict => learn(other, Source::Store),
+        (_, DecisionSeen::Made(other)) if other != verdict => learn(other, DecisionSource::Store),
         _ if seen.refused => NextStep::Record(Record::IntendObeyed),
         (OrderSeen::Sealed, DecisionSeen::Absent) => repeat(seen.journal, verdict),
         // Nobody can decide while the order is away or something else lies in the decision's place.
@@ -79,8 +83,8 @@ pub(crate) fn confirm(seen: &Observed<'_>, verdict: Verdict) -> NextStep {
 
 pub(crate) fn repeat(journal: &Ledger, verdict: Verdict) -> NextStep {
     let reason = match (journal.learned, journal.left) {
-        (Some((_, Source::Hand)), _) => Reason::ByHand,
-        (Some((_, Source::Store)), _) => Reason::DecidedBefore,
+        (Some((_, DecisionSource::Hand)), _) => Reason::ByHand,
+        (Some((_, DecisionSource::Store)), _) => Reason::DecidedBefore,
         (None, Some(reason)) => reason,
         (None, None) => Reason::DecidedBefore,
     };
@@ -103,8 +107,8 @@ pub(crate) fn undecided<'a>(seen: &Observed<'a>) -> Option<StoreReading<'a>> {
 /// What a human asks of this journal: to hand it over, or to take it back.
 pub(crate) fn hand_over(seen: &Observed<'_>) -> Option<NextStep> {
     let resume = match seen.wishes.hand.map(|word| word.0) {
-        Some(WordContent::Resume) => true,
-        Some(WordContent::Proven(_) | WordContent::Judged(_)) | None => false,
+        Some(ManualVerdictContent::Resume) => true,
+        Some(ManualVerdictContent::Proven(_) | ManualVerdictContent::Judged(_)) | None => false,
     };
     match (seen.journal.surrendered, resume, seen.wishes.surrender) {
         (true, true, _) => Some(NextStep::Record(Record::Resumed)),

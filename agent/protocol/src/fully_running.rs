@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use lifeboat_crds::journal::{Down, Record};
+use lifeboat_crds::journal::{Record, StoppedProgram};
 
+use crate::fully_stopped;
 use crate::next::{DataSide, Effect, NextStep, WaitReason};
 use crate::observed::{ControlPlane, EtcdState, HostState, Observed};
-use crate::quiet;
 
 /// Whether everything runs and nothing is held. A process that still drains is not one that was started.
 pub(crate) const fn is_whole(host: &HostState) -> bool {
@@ -26,7 +26,7 @@ pub(crate) fn await_programs(seen: &Observed<'_>, within: Duration) -> NextStep 
     if is_waited_for(seen, within) {
         return NextStep::Wait(WaitReason::Whole);
     }
-    let program = if seen.host.etcd == EtcdState::Full { Down::ControlPlane } else { Down::Etcd };
+    let program = if seen.host.etcd == EtcdState::Full { StoppedProgram::ControlPlane } else { StoppedProgram::Etcd };
     NextStep::Record(Record::LeftDown { program })
 }
 
@@ -34,9 +34,9 @@ pub(crate) fn await_programs(seen: &Observed<'_>, within: Duration) -> NextStep 
 pub(crate) fn start_everything(host: &HostState) -> NextStep {
     let is_new = host.placed.is(DataSide::New);
     let before = match host.etcd {
-        EtcdState::Alone if is_new => quiet::missing_beside_new(host),
-        EtcdState::Stopped | EtcdState::Alone => quiet::missing(host),
-        EtcdState::Full if is_new => quiet::old_is_free(host),
+        EtcdState::Alone if is_new => fully_stopped::missing_beside_new(host),
+        EtcdState::Stopped | EtcdState::Alone => fully_stopped::missing(host),
+        EtcdState::Full if is_new => fully_stopped::old_is_free(host),
         EtcdState::Full => None,
     };
     before.unwrap_or(NextStep::Carry(Effect::StartAll))

@@ -6,22 +6,22 @@ use lifeboat_crds::mark::{Reason, Verdict};
 use lifeboat_crds::order::OrderedSafety;
 
 use crate::barrier;
-use crate::decided::{self, KnownDecision};
+use crate::learn_decision::{self, KnownDecision};
 use crate::ledger::Phase;
 use crate::next::{Effect, NextStep, WaitReason};
 use crate::observed::{FailedEffect, Observed, StoreView};
 
 /// The step, unless there is a decision to learn or a reason to leave.
 pub(crate) fn leave_or(seen: &Observed<'_>, step: fn(&Observed<'_>) -> NextStep) -> NextStep {
-    match decided::known(seen) {
-        KnownDecision::Decided(Verdict::Rollback, from) => return decided::learn(Verdict::Rollback, from),
+    match learn_decision::known(seen) {
+        KnownDecision::Decided(Verdict::Rollback, from) => return learn_decision::learn(Verdict::Rollback, from),
         // A Commit needs this node's own mark Verified, which it never wrote.
         KnownDecision::Decided(Verdict::Commit, _) | KnownDecision::Contradicts => {
             return NextStep::Wait(WaitReason::Contradiction);
         }
         KnownDecision::Nothing => {}
     }
-    if let Some(next) = decided::hand_over(seen) {
+    if let Some(next) = learn_decision::hand_over(seen) {
         return next;
     }
     match reason_to_leave(seen) {

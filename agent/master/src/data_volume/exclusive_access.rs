@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 use super::error::DataVolumeError;
 use super::layout::EtcdDirectories;
 use crate::host::crashsafe;
-use crate::host::missing::if_there;
 use crate::host::open_files::FileSet;
+use crate::host::optional_file::none_if_missing;
 
 /// A local port answers at once or not at all.
 const PORT_ANSWERS_WITHIN: Duration = Duration::from_millis(500);
@@ -39,7 +39,7 @@ pub fn lock_node(place: &EtcdDirectories) -> Result<DatabaseLock, DataVolumeErro
 /// Takes the lock that etcd holds on its database while it runs; nothing where there is no database.
 pub fn lock_database(path: &Path) -> Result<Option<DatabaseLock>, DataVolumeError> {
     // For writing: a lock on a file of a network file system wants that.
-    let file = if_there(OpenOptions::new().read(true).write(true).open(path));
+    let file = none_if_missing(OpenOptions::new().read(true).write(true).open(path));
     let file = file.map_err(DataVolumeError::disk("opened", path))?;
     file.map(|file| try_lock(file, path, "etcd runs on this data: stop it first")).transpose()
 }
@@ -82,7 +82,7 @@ pub fn check_no_open_files(place: &EtcdDirectories) -> Result<(), DataVolumeErro
     Ok(())
 }
 
-pub fn find_answering(addresses: &[SocketAddr]) -> Option<SocketAddr> {
+pub fn find_listening_address(addresses: &[SocketAddr]) -> Option<SocketAddr> {
     let answers = |address: &&SocketAddr| TcpStream::connect_timeout(address, PORT_ANSWERS_WITHIN).is_ok();
     addresses.iter().find(answers).copied()
 }

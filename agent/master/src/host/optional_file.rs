@@ -6,7 +6,7 @@ use std::path::Path;
 use serde::de::DeserializeOwned;
 
 /// Nothing where there is no such file or directory.
-pub fn if_there<T>(found: io::Result<T>) -> io::Result<Option<T>> {
+pub fn none_if_missing<T>(found: io::Result<T>) -> io::Result<Option<T>> {
     match found {
         Ok(found) => Ok(Some(found)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -15,6 +15,6 @@ pub fn if_there<T>(found: io::Result<T>) -> io::Result<Option<T>> {
 }
 
 pub fn read_json<T: DeserializeOwned>(path: &Path) -> io::Result<Option<T>> {
-    let bytes = if_there(std::fs::read(path))?;
+    let bytes = none_if_missing(std::fs::read(path))?;
     bytes.map(|bytes| serde_json::from_slice(&bytes).map_err(io::Error::other)).transpose()
 }
