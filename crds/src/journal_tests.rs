@@ -191,7 +191,8 @@ fn a_later_version_that_went_on_after_an_end_is_not_taken_for_ended() {
 #[test]
 fn the_terminal_line_is_frozen() {
     let frozen = b"000131 645c99f9 \
-                   {\"format\":1,\"sequence\":0,\"elapsedMillis\":61000,\"record\":{\"kind\":\"Ended\",\"restoreId\":\"0123456789abcdef0123\",\"outcome\":\"RolledBack\"}}\n";
+                   {\"format\":1,\"sequence\":0,\"elapsedMillis\":61000,\"record\":{\"kind\":\"Ended\",\
+                   \"restoreId\":\"0123456789abcdef0123\",\"outcome\":\"RolledBack\"}}\n";
     let record = Record::Ended { restore_id: "0123456789abcdef0123".parse().unwrap(), outcome: Outcome::RolledBack };
     let entry = Entry { format: 1, sequence: 0, elapsed_millis: 61_000, record };
     assert_eq!(String::from_utf8(encode(&entry).unwrap()).unwrap(), String::from_utf8_lossy(frozen));

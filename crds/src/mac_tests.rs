@@ -140,14 +140,26 @@ fn marks_and_decision_are_written_as_their_format_says() {
     assert_eq!(
         text(seal(&key, &place, &mark(&m0)).unwrap()),
         format!(
-            r#"{{"formatVersion":"1.0","mac":"vDYlMzEeQnhXGYLDTubTkvEA4u2uzSD/w4929vCjdSo=","payload":{{"claim":{{"step":"Verified"}},"counter":3,"nodeName":"m0","orderDigest":"{ones}","restoreId":"{id}"}}}}"#
+            concat!(
+                r#"{{"formatVersion":"1.0","mac":"vDYlMzEeQnhXGYLDTubTkvEA4u2uzSD/w4929vCjdSo=","#,
+                r#""payload":{{"claim":{{"step":"Verified"}},"counter":3,"nodeName":"m0","orderDigest":"{ones}","#,
+                r#""restoreId":"{id}"}}}}"#
+            ),
+            id = id,
+            ones = ones
         ) + "\n"
     );
     let place = MacSubject::decision("uid", &id, &order, &m0);
     assert_eq!(
         text(seal(&key, &place, &decision("m0")).unwrap()),
         format!(
-            r#"{{"formatVersion":"1.0","mac":"2TUEtBx5WLmmPhY3MvtquS9Ya3s2D82Q0fXQA8648ls=","payload":{{"message":"all members verified the restored data","nodeName":"m0","orderDigest":"{ones}","reason":"AllVerified","restoreId":"{id}","verdict":"Commit"}}}}"#
+            concat!(
+                r#"{{"formatVersion":"1.0","mac":"2TUEtBx5WLmmPhY3MvtquS9Ya3s2D82Q0fXQA8648ls=","#,
+                r#""payload":{{"message":"all members verified the restored data","nodeName":"m0","#,
+                r#""orderDigest":"{ones}","reason":"AllVerified","restoreId":"{id}","verdict":"Commit"}}}}"#
+            ),
+            id = id,
+            ones = ones
         ) + "\n"
     );
 }

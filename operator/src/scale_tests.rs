@@ -36,7 +36,8 @@ fn record(hour: i64) -> Value {
         json!({"type": type_, "status": "True", "reason": "ImportedFromCatalog", "observedGeneration": 1,
         "message": "backed up m1, revision 123456, 25M, verified at level Content in 9s", "lastTransitionTime": done})
     };
-    let facts = json!({"archive": format!("s3://etcd-backups/prod/8c5b1d0e-0000-4000-8000-000000000000/backups/{id}/manifest.json"),
+    let archive = format!("s3://etcd-backups/prod/8c5b1d0e-0000-4000-8000-000000000000/backups/{id}/manifest.json");
+    let facts = json!({"archive": archive,
         "member": "m1", "etcdVersion": "3.6.16", "storageVersion": "3.6.0", "clusterId": "cdf818194e3a8c32",
             "revision": 123_456,
         "contentHash": "0123456789abcdef0123456789abcdef", "compactRevision": 120_000, "keys": 9_000,

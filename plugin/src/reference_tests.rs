@@ -11,8 +11,10 @@ const HEAD: &str = "\
 <!-- Generated from plugin/src/cli.rs by `make gen`. Do not edit. -->
 # kubectl lifeboat
 
-A small program for your own machine (Linux, macOS, Windows). It reads and writes Lifeboat's objects with your rights, as you would
-by kubectl; operator and agents do the work. Put `kubectl-lifeboat` into a directory of your `PATH`, and kubectl finds it.
+A small program for your own machine (Linux, macOS, Windows). It reads and writes Lifeboat's objects with your \
+rights, as you would
+by kubectl; operator and agents do the work. Put `kubectl-lifeboat` into a directory of your `PATH`, \
+and kubectl finds it.
 
 ```console
 $ kubectl lifeboat status

@@ -199,7 +199,8 @@ async fn a_token_that_leads_nowhere_does_not_end_a_listing() {
         }
         rest if rest.contains("start-after=a") => {
             "HTTP/1.1 200 OK\r\nContent-Type: application/xml\r\nConnection: close\r\n\r\n\
-             <ListBucketResult><IsTruncated>false</IsTruncated><Contents><Key>b</Key><Size>1</Size></Contents></ListBucketResult>"
+             <ListBucketResult><IsTruncated>false</IsTruncated>\
+             <Contents><Key>b</Key><Size>1</Size></Contents></ListBucketResult>"
         }
         _ => {
             "HTTP/1.1 200 OK\r\nContent-Type: application/xml\r\nConnection: close\r\n\r\n\

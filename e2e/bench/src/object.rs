@@ -14,13 +14,18 @@ pub const EVENT: [&str; 5] = [
 
 /// As server-side apply writes them: the largest part of many objects, and the same in most.
 const MANAGED_FIELDS: &str = concat!(
-    r#"{"f:metadata":{"f:generateName":{},"f:labels":{".":{},"f:app":{},"f:pod-template-hash":{}},"f:ownerReferences":{".":{},"#,
+    r#"{"f:metadata":{"f:generateName":{},"f:labels":{".":{},"f:app":{},"f:pod-template-hash":{}},"#,
+    r#""f:ownerReferences":{".":{},"#,
     r#""k:{\"uid\":\"UID\"}":{}}},"f:spec":{"f:containers":{"k:{\"name\":\"app\"}":{".":{},"f:env":{".":{},"#,
-    r#""k:{\"name\":\"LOG_LEVEL\"}":{".":{},"f:name":{},"f:value":{}}},"f:image":{},"f:imagePullPolicy":{},"f:name":{},"#,
-    r#""f:ports":{".":{},"k:{\"containerPort\":8080,\"protocol\":\"TCP\"}":{".":{},"f:containerPort":{},"f:name":{},"f:protocol":{}}},"#,
+    r#""k:{\"name\":\"LOG_LEVEL\"}":{".":{},"f:name":{},"f:value":{}}},"f:image":{},"#,
+    r#""f:imagePullPolicy":{},"f:name":{},"#,
+    r#""f:ports":{".":{},"k:{\"containerPort\":8080,\"protocol\":\"TCP\"}":{".":{},"#,
+    r#""f:containerPort":{},"f:name":{},"f:protocol":{}}},"#,
     r#""f:readinessProbe":{".":{},"f:failureThreshold":{},"f:httpGet":{".":{},"f:path":{},"f:port":{},"f:scheme":{}},"#,
-    r#""f:periodSeconds":{},"f:successThreshold":{},"f:timeoutSeconds":{}},"f:resources":{".":{},"f:limits":{".":{},"f:memory":{}},"#,
-    r#""f:requests":{".":{},"f:cpu":{},"f:memory":{}}},"f:terminationMessagePath":{},"f:terminationMessagePolicy":{}}},"#,
+    r#""f:periodSeconds":{},"f:successThreshold":{},"f:timeoutSeconds":{}},"f:resources":{".":{},"#,
+    r#""f:limits":{".":{},"f:memory":{}},"#,
+    r#""f:requests":{".":{},"f:cpu":{},"f:memory":{}}},"f:terminationMessagePath":{},"#,
+    r#""f:terminationMessagePolicy":{}}},"#,
     r#""f:dnsPolicy":{},"f:enableServiceLinks":{},"f:restartPolicy":{},"f:schedulerName":{},"f:securityContext":{},"#,
     r#""f:terminationGracePeriodSeconds":{}}}"#
 );
@@ -178,7 +183,13 @@ pub fn custom_resource(random: &mut SmallRng) -> ObjectBytes {
     for _ in 0..random.random_range(4..40) {
         let (name, threshold) = (labels(random, 6), random.random_range(0..100));
         text.push_str(&format!(
-            r#"{{"alert":"App{name}TooSlow","expr":"histogram_quantile(0.99, sum by (le) (rate(http_request_duration_seconds_bucket{{app=\"{name}\"}}[5m]))) > {threshold}","for":"10m","labels":{{"severity":"warning"}}}},"#
+            concat!(
+                r#"{{"alert":"App{name}TooSlow","expr":"histogram_quantile(0.99, sum by (le) "#,
+                r#"(rate(http_request_duration_seconds_bucket{{app=\"{name}\"}}[5m]))) > {threshold}","for":"10m","#,
+                r#""labels":{{"severity":"warning"}}}},"#
+            ),
+            name = name,
+            threshold = threshold
         ));
     }
     text.push_str("]}}");

@@ -215,7 +215,11 @@ async fn what_a_test_spawns_can_be_cut_off_killed_and_restarted() -> Result<()> 
     );
 
     // Cut off from etcd: the agent's group only.
-    let probe = r#"while :; do if etcdctl --endpoints https://127.0.0.1:2379 --command-timeout=1s --cacert $P/ca.crt --cert $P/server.crt --key $P/server.key get x >/dev/null 2>&1; then echo yes; else echo no; fi; sleep 0.1; done"#;
+    let probe = concat!(
+        r#"while :; do if etcdctl --endpoints https://127.0.0.1:2379 --command-timeout=1s --cacert "#,
+        r#"$P/ca.crt --cert $P/server.crt --key $P/server.key get x >/dev/null 2>&1; then echo yes; else "#,
+        r#"echo no; fi; sleep 0.1; done"#
+    );
     let mut agent = bed.spawn_in(Some(node), "sh", &["-c", probe], &[("P", "/etc/kubernetes/pki/etcd")], "probe")?;
     let log = agent.log().to_path_buf();
     let says = |word: &'static str| {

@@ -653,7 +653,9 @@ proptest! {
                     agent_says(&mut bucket, second, Some(result));
                 }
                 SimulatedLocationEvent::Begin | SimulatedLocationEvent::Answer(..) => {}
-                SimulatedLocationEvent::Change => bucket.location.metadata.generation = bucket.location.metadata.generation.map(|g| g + 1),
+                SimulatedLocationEvent::Change => {
+                    bucket.location.metadata.generation = bucket.location.metadata.generation.map(|g| g + 1);
+                }
                 SimulatedLocationEvent::Members(some) => bucket.members = if some { vec![healthy("m0",
                     json!({}))] } else { vec![] },
                 SimulatedLocationEvent::Complete => bucket.newest_completion = Some(at(second)),

@@ -340,7 +340,7 @@ proptest! {
     #[test]
     fn carrying_out_early_or_late_ends_the_same(case in any_case(), hours in 0..50_000_i64) {
         let now = after(case.now, SignedDuration::from_hours(hours));
-        let names = |case: &RetentionCase| case.holdings.iter().map(|holding| holding.name.clone()).collect::<BTreeSet<_>>();
+        let names = |case: &RetentionCase| case.holdings.iter().map(|one| one.name.clone()).collect::<BTreeSet<_>>();
         let both = RetentionCase { now, ..case.carried_out() }.carried_out();
         let late = RetentionCase { now, ..case }.carried_out();
         prop_assert_eq!(names(&both), names(&late));

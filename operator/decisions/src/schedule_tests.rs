@@ -612,7 +612,8 @@ proptest! {
             let before: BTreeSet<String> = names(&nightly).into_iter().map(str::to_owned).collect();
             let brought = step(&mut nightly, second);
             let of_new: BTreeSet<Timestamp> =
-                nightly.backups.iter().filter(|backup| !before.contains(name_of(backup))).filter_map(|backup| backup.slot()).collect();
+                nightly.backups.iter().filter(|backup| !before.contains(name_of(backup)))
+                    .filter_map(|backup| backup.slot()).collect();
             prop_assert!(of_new.len() <= 2, "a slot and a run by hand at most: {of_new:?}");
             for name in brought.created {
                 prop_assert!(all.insert(name.clone()), "{name} was made twice");

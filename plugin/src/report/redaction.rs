@@ -14,7 +14,11 @@ const PATTERNS: [&str; 8] = [
     r#"([A-Za-z][A-Za-z0-9+.-]*://)[^\s"'<>`]*@"#,
     r#"([A-Za-z][A-Za-z0-9+.-]*://[^\s"'<>`?]*\?)[^\s"'<>`]+"#,
     // NAME=value, "name": "value", <Name>value, name: value.
-    r#"(?i)((?:passw(?:or)?d|passphrase|secret|token|credential|signature|(?:access|api|private|secret|client|session|account|encryption)[ _-]?key(?:[ _-]?id)?)\\?["']?[ \t]*(?:[:=>]|=>)[ \t]*\\?["']?)[^\s"'<>,;&\\{}\[\]]+"#,
+    concat!(
+        r#"(?i)((?:passw(?:or)?d|passphrase|secret|token|credential|signature|(?:access|api|private|"#,
+        r#"secret|client|session|account|encryption)[ _-]?key(?:[ _-]?id)?)\\?["']?[ \t]*(?:[:=>]|"#,
+        r#"=>)[ \t]*\\?["']?)[^\s"'<>,;&\\{}\[\]]+"#
+    ),
     // Headers.
     r"(?i)(\b(?:bearer|basic)[ \t]+)[A-Za-z0-9+/=._~-]{8,}",
     // JSON web tokens.
@@ -107,7 +111,8 @@ mod tests {
 
     #[test]
     fn objects_keep_names_of_variables_and_annotations_and_no_values() {
-        let mut object = json!({"metadata": {"annotations": {"kubectl.kubernetes.io/last-applied-configuration": "{hunter2}",
+        let mut object = json!({"metadata": {"annotations": {
+            "kubectl.kubernetes.io/last-applied-configuration": "{hunter2}",
             "etcd.lifeboat.dev/pin": "audit"}}, "spec": {"containers": [{"env": [{"name": "HTTPS_PROXY",
                 "value": "hunter2"},
             {"name": "KEY", "valueFrom": {"secretKeyRef": {"name": "s", "key": "k"}}}]}]}});

@@ -427,12 +427,14 @@ async fn read_all(
         size += chunk.len();
         batch.push(chunk);
         if size >= BATCH {
-            let let_go = stream.file_released();
+            let file_released = stream.file_released();
             tokio::select! {
                 biased;
                 passed = pass_on(std::mem::take(&mut batch)) => passed?,
                 // The store is slow and etcd was stopped: its own words are what is read next.
-                () = let_go => return stream.next_chunk().await.map(drop).map_err(Into::into).and(Err(TransferError::Stopped)),
+                () = file_released => {
+                    return stream.next_chunk().await.map(drop).map_err(Into::into).and(Err(TransferError::Stopped));
+                }
             }
             size = 0;
         }

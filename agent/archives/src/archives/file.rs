@@ -593,7 +593,10 @@ mod tests {
     /// As an executor of a restore finds them on its host.
     #[tokio::test]
     async fn portable_copies_of_clouds_open_the_same_store() {
-        let google = r#"{"type": "external_account", "audience": "a", "subject_token_type": "t", "token_url": "https://sts.example", "credential_source": {"file": "/nowhere"}}"#;
+        let google = concat!(
+            r#"{"type": "external_account", "audience": "a", "subject_token_type": "t", "token_url": "#,
+            r#""https://sts.example", "credential_source": {"file": "/nowhere"}}"#
+        );
         for (spec, keys, place) in [
             (
                 "azure: {account: backups, container: etcd, credentialsFile: mine, credentialsSecretRef: {name: s}}",

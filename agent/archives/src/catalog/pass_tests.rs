@@ -243,8 +243,14 @@ async fn an_archive_without_a_record_gets_one_and_only_one() {
     let mut bed = CatalogFixture::new();
     bed.archive(&id(1), "nightly-20261124020000-1", Some("nightly")).await;
     bed.archive(&id(2), "taken", None).await;
-    bed.write(&format!("{CLUSTER}/backups/{}/pin.json", id(2)),
-        r#"{"formatVersion":"1.0","payload":{"backupId":"20261124-000002-00000002","reason":"audit","time":"2026-11-24T03:00:00Z"}}"#).await;
+    bed.write(
+        &format!("{CLUSTER}/backups/{}/pin.json", id(2)),
+        concat!(
+            r#"{"formatVersion":"1.0","payload":{"backupId":"20261124-000002-00000002","reason":"audit","#,
+            r#""time":"2026-11-24T03:00:00Z"}}"#
+        ),
+    )
+    .await;
     bed.archive(&id(3), "given-up", None).await;
     bed.write(&format!("{CLUSTER}/backups/{}/expired.json", id(3)), "{}").await;
     // It was given up just now, by the clock of the store.

@@ -261,7 +261,8 @@ mod tests {
 
     #[tokio::test]
     async fn each_kind_is_opened_with_the_keys_of_its_secret() {
-        let google = r#"{"type": "external_account", "audience": "a", "subject_token_type": "t", "token_url": "https://sts.example",
+        let google = r#"{"type": "external_account", "audience": "a", "subject_token_type": "t",
+            "token_url": "https://sts.example",
             "credential_source": {"file": "/nowhere"}}"#;
         for (described, keys, place) in [
             (

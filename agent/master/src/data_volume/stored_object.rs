@@ -172,7 +172,9 @@ mod tests {
     #[test]
     fn uid_and_newest_time_are_read_in_every_form_of_storage() {
         let json = format!(
-            r#"{{"kind":"Lease","metadata":{{"uid":"{UID}","creationTimestamp":"2026-01-01T00:00:00Z","managedFields":[{{"time":"2026-01-02T00:00:00Z"}}]}},"spec":{{"renewTime":"2026-01-03T00:00:00.5Z"}}}}"#
+            r#"{{"kind":"Lease","metadata":{{"uid":"{UID}","creationTimestamp":"2026-01-01T00:00:00Z",
+            "managedFields":[{{"time":"2026-01-02T00:00:00Z"}}]}},
+            "spec":{{"renewTime":"2026-01-03T00:00:00.5Z"}}}}"#
         );
         let yaml = format!(
             "apiVersion: v1\nkind: Namespace\nmetadata:\n  creationTimestamp: \"2026-01-01T00:00:00Z\"\n  name: x\n  \

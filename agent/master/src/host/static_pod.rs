@@ -408,7 +408,8 @@ mod tests {
 
     #[test]
     fn a_manifest_in_json_and_unknown_fields_are_read() {
-        let text = r#"{"apiVersion":"v1","kind":"Pod","metadata":{"name":"e","new":1},"spec":{"future":true,"containers":[
+        let text = r#"{"apiVersion":"v1","kind":"Pod","metadata":{"name":"e","new":1},
+            "spec":{"future":true,"containers":[
             {"name":"etcd","command":["/usr/local/bin/etcd"],"env":[{"name":"A","value":"1"},
             {"name":"B","valueFrom":{"fieldRef":{"fieldPath":"status.podIP"}}}]}]}}"#;
         let pod = parse_static_pod(text).unwrap();

@@ -171,7 +171,8 @@ fn unit(program: &Path, work: ExecutorKind, id: &RestoreId, services: &[String])
     let services: String = services.iter().map(|service| format!(" {service}")).collect();
     format!(
         "[Unit]\nDescription=Restore {id} of etcd by Lifeboat\nDocumentation={}\n\
-         Before=kubelet.service{services}\nAfter=local-fs.target\nStartLimitIntervalSec=0\n\n[Service]\nType=notify\nNotifyAccess=main\n\
+         Before=kubelet.service{services}\nAfter=local-fs.target\nStartLimitIntervalSec=0\n\n\
+         [Service]\nType=notify\nNotifyAccess=main\n\
          ExecStart={} restore {} --restore {id}\nRestart=always\nRestartSec=1\nTimeoutStartSec=120\n\
          EnvironmentFile={}\n\n[Install]\nWantedBy=multi-user.target\n",
         env!("CARGO_PKG_REPOSITORY"),

@@ -61,11 +61,16 @@ fn finish(command: &mut Command) -> Result<(), String> {
 /// Makes the container by stock clients; `endpoint` ends in the account.
 pub fn make_container(endpoint: &str) -> Result<(), String> {
     let script = r#"
-        date=$(LC_ALL=C date -u '+%a, %d %b %Y %H:%M:%S GMT') key=$(printf %s "$KEY" | base64 -d | od -An -v -tx1 | tr -d ' \n')
-        signed=$(printf 'PUT\n\n\n\n\n\n\n\n\n\n\n\nx-ms-date:%s\nx-ms-version:2021-12-02\n/%s/%s/%s\nrestype:container' \
-          "$date" "$ACCOUNT" "$ACCOUNT" "$CONTAINER" | openssl dgst -sha256 -mac HMAC -macopt "hexkey:$key" -binary | base64)
-        curl --silent --show-error --fail --noproxy '*' --request PUT --header "x-ms-date: $date" --header 'x-ms-version: 2021-12-02' \
-          --header "Authorization: SharedKey $ACCOUNT:$signed" --header 'Content-Length: 0' "$ENDPOINT/$CONTAINER?restype=container"
+        date=$(LC_ALL=C date -u '+%a, %d %b %Y %H:%M:%S GMT')
+        key=$(printf %s "$KEY" | base64 -d | od -An -v -tx1 | tr -d ' \n')
+        signed=$(printf \
+          'PUT\n\n\n\n\n\n\n\n\n\n\n\nx-ms-date:%s\nx-ms-version:2021-12-02\n/%s/%s/%s\nrestype:container' \
+          "$date" "$ACCOUNT" "$ACCOUNT" "$CONTAINER" |
+          openssl dgst -sha256 -mac HMAC -macopt "hexkey:$key" -binary | base64)
+        curl --silent --show-error --fail --noproxy '*' --request PUT --header "x-ms-date: $date" \
+          --header 'x-ms-version: 2021-12-02' \
+          --header "Authorization: SharedKey $ACCOUNT:$signed" --header 'Content-Length: 0' \
+          "$ENDPOINT/$CONTAINER?restype=container"
     "#;
     let mut command = Command::new("bash");
     command.args(["-euo", "pipefail", "-c", script]).env("ENDPOINT", endpoint);

@@ -183,7 +183,8 @@ pub fn make_certificate() -> GatewayCertificate {
         openssl ecparam -name prime256v1 -genkey -noout -out server.key
         openssl req -new -key server.key -subj "/CN=store" -out server.csr
         printf 'subjectAltName=IP:127.0.0.1,DNS:store.lifeboat.invalid\nbasicConstraints=CA:FALSE\n' > server.ext
-        openssl x509 -req -in server.csr -CA ca.crt -CAkey ca.key -CAcreateserial -days 2 -extfile server.ext -out server.crt
+        openssl x509 -req -in server.csr -CA ca.crt -CAkey ca.key -CAcreateserial -days 2 \
+          -extfile server.ext -out server.crt
         "#,
     )
 }
