@@ -111,7 +111,7 @@ impl PublicKey {
     /// Reads a public key in PEM.
     ///
     /// # Errors
-    /// It is none, or not of Ed25519.
+    /// The text is not such a key in PEM, or the key is not Ed25519.
     pub fn from_pem(pem: &str) -> Result<Self, SigningKeyError> {
         VerifyingKey::from_public_key_pem(pem.trim()).map(Self).map_err(|_| SigningKeyError::NotAPublicKey)
     }
@@ -119,7 +119,7 @@ impl PublicKey {
     /// The key in PEM.
     ///
     /// # Errors
-    /// None that has been seen.
+    /// The PEM encoder fails; no valid key is known to cause that.
     pub fn to_pem(&self) -> Result<String, SigningKeyError> {
         self.0.to_public_key_pem(LineEnding::LF).map_err(|_| SigningKeyError::NotEncoded)
     }
@@ -150,7 +150,7 @@ impl SigningKey {
     /// Reads a private key in PEM.
     ///
     /// # Errors
-    /// It is none, or not of Ed25519. The error does not repeat the text.
+    /// The text is not such a key in PEM, or the key is not Ed25519. The error does not repeat the text.
     pub fn from_pem(pem: &str) -> Result<Self, SigningKeyError> {
         ed25519_dalek::SigningKey::from_pkcs8_pem(pem.trim()).map(Self).map_err(|_| SigningKeyError::NotAPrivateKey)
     }
@@ -158,7 +158,7 @@ impl SigningKey {
     /// The private key in PEM, without its public part, which older versions of OpenSSL do not accept there.
     ///
     /// # Errors
-    /// None that has been seen.
+    /// The PEM encoder fails; no valid key is known to cause that.
     pub fn to_pem(&self) -> Result<String, SigningKeyError> {
         let bytes = KeypairBytes { secret_key: self.0.to_bytes(), public_key: None };
         bytes.to_pkcs8_pem(LineEnding::LF).map(|pem| (*pem).clone()).map_err(|_| SigningKeyError::NotEncoded)

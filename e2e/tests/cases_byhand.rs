@@ -171,7 +171,7 @@ impl ByHandCase<'_> {
         self.write("/root/list.json", &list.to_string())?;
         for file in ["all.yaml", "list.json"] {
             let listed = self.lifeboat(&format!("backup list --location {file}")).await?;
-            listed.refused(&["say --name with one of prod, test"])?;
+            listed.refused(&["pass --name with one of prod, test"])?;
         }
         self.lifeboat("backup list --location tab.yaml").await?.refused(&["indented with a tab"])?;
         self.lifeboat("backup create --quiet --location all.yaml --name prod").await?.done()?;

@@ -183,8 +183,8 @@ pub enum ArchiveError {
     Store(#[from] StoreError),
     /// Several clusters share the prefix.
     #[error(
-        "{place} holds archives of several clusters: say --cluster with one of {clusters}; where these are no UIDs of \
-         clusters, the prefix or subPath of the location is wrong"
+        "{place} holds archives of several clusters: pass --cluster with one of {clusters}; where these are no UIDs \
+         of clusters, the prefix or subPath of the location is wrong"
     )]
     SeveralClusters {
         /// The store.

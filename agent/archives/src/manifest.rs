@@ -41,7 +41,10 @@ pub enum ManifestError {
         source: DocumentError,
     },
     /// Somebody put another backup's manifest there.
-    #[error("the manifest of backup {expected} in the store says that it is of {found}: look at who writes there")]
+    #[error(
+        "the manifest of backup {expected} in the store says that it is of {found}: check who has write access to \
+         the location"
+    )]
     Foreign {
         /// Whose place it is.
         expected: BackupId,
@@ -50,7 +53,8 @@ pub enum ManifestError {
     },
     /// Somebody put another cluster's manifest there.
     #[error(
-        "the manifest of backup {backup} in the store is of cluster {found}, not of this one: look at who writes there"
+        "the manifest of backup {backup} in the store is of cluster {found}, not of this one: check who has write \
+         access to the location"
     )]
     OtherCluster {
         /// Whose place it is.

@@ -77,8 +77,8 @@ fn ending(status: ExitStatus) -> String {
 fn complaint(log: &str) -> String {
     const HIDDEN: [&str; 2] = ["identity transformer tried to read encrypted data", "no matching prefix found"];
     if HIDDEN.iter().any(|words| log.contains(words)) {
-        return "the backup holds objects that are encrypted at rest, and not with the keys that it was given: say \
-                --encryption-provider-config with the file that the masters had then"
+        return "the backup holds objects that are encrypted at rest, and not with the keys that it was given: pass \
+             --encryption-provider-config with the file that the masters had then"
             .to_owned();
     }
     let is_complaint = |line: &&str| {

@@ -133,14 +133,14 @@ impl fmt::Display for WaitReason {
             ),
             Self::Refused => f.write_str(
                 "IN DOUBT: the store can be read but refuses to take the decision. The restored etcd runs without \
-                 API server. Give this installation leave to create objects below restores/ again, or run: lifeboat \
+                 API server. Allow this installation to create objects below restores/ again, or run: lifeboat \
                  restore decide",
             ),
-            Self::Shown => f.write_str("the decision is known; waits until the store says so"),
+            Self::Shown => f.write_str("the decision is known; waiting for the store to confirm it"),
             Self::Whole => f.write_str("everything was started; waits until all of it runs"),
             Self::Owes => f.write_str(
-                "done here; the others learn it from the store as soon as that answers and takes writes. Leave this \
-                 service on",
+                "finished on this master; the others learn that once the store accepts writes again. Keep this \
+                 service running",
             ),
             Self::Order => f.write_str(
                 "the order in the store is missing or is another one; nothing is decided until it is put back",

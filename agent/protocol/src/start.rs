@@ -150,8 +150,8 @@ pub enum StartRefusal {
     #[error("this restore ran before; to run the same request again, raise spec.attempt")]
     AlreadyRan,
     #[error(
-        "another restore is active; wait until it has ended on every member, or cancel it; a member of it that is \
-         gone for good is called lost in the new one"
+        "another restore is active; wait until it has ended on every member, or cancel it; if one of its masters is \
+         gone for good, name that master as lost in the new restore"
     )]
     AnotherActive,
     #[error(
@@ -165,8 +165,8 @@ pub enum StartRefusal {
     )]
     StaleOrder,
     #[error(
-        "something that this installation did not write lies where the order belongs; find out who wrote it, then \
-         raise spec.attempt and approve the new plan"
+        "the order's place in the store holds an object that this installation did not write; find out who wrote \
+         it, then raise spec.attempt and approve the new plan"
     )]
     ForgedOrder,
     #[error(

@@ -199,7 +199,7 @@ impl RestoreAgent {
             if !is_of_object {
                 tracing::warn!(
                     restore_id = %id,
-                    "a restore was ordered; this master joins it with a private key: say `lifeboat restore join \
+                    "a restore was ordered; this master joins it with a private key: run `lifeboat restore join \
                      --location {} --identity KEYFILE` here",
                     shell_path(location)
                 );

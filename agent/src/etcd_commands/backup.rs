@@ -103,7 +103,7 @@ pub async fn run(
     let EtcdBackupArguments { file, keep_last, location, without_leader, transfer_seconds, quiet, output, node } =
         arguments;
     if file.is_some() && location.is_typed() {
-        return Err(CommandError::Refused("say --file or --location, not both".to_owned()));
+        return Err(CommandError::Refused("pass --file or --location, not both".to_owned()));
     }
     let target = file.map(|file| SnapshotFileTarget::new(file, keep_last.map(usize::from))).transpose()?;
     let node = tokio::select! {
@@ -133,7 +133,7 @@ pub async fn run(
             let limits = |_: &BackupId, object: &mut ManifestObject| object.spec.limits.transfer_seconds = seconds;
             upload_backup(&node, path, &location, limits, &progress, cancel).await
         }
-        (None, None) => Err(CommandError::Refused("say --file or --location".to_owned())),
+        (None, None) => Err(CommandError::Refused("pass --file or --location".to_owned())),
     };
     shown.abort();
     // Its line is gone then.
@@ -152,7 +152,7 @@ fn late(progress: &TaskProgress, limit: Duration) -> CommandError {
     let seconds = limit.as_secs();
     let read = match progress.bytes() {
         Some((done, total)) if done < total => format!("etcd had given {} of {} MiB", done >> 20, total >> 20),
-        Some(_) => "etcd had given everything, and the disk had not taken it".to_owned(),
+        Some(_) => "etcd had sent the whole snapshot, but the disk was still writing it".to_owned(),
         None => "etcd had given nothing".to_owned(),
     };
     CommandError::Failed(format!(
@@ -186,8 +186,7 @@ impl SnapshotFileTarget {
         }
         if pattern.starts_with("~") {
             return refused(format!(
-                "no shell has put your home directory into {shown}: write the whole path, or \"$HOME/…\" in double \
-                 quotes"
+                "the shell did not expand ~ in {shown}: write the whole path, or \"$HOME/…\" in double quotes"
             ));
         }
         let is_dated = pattern.file_name().is_some_and(has_time);
@@ -421,7 +420,7 @@ mod tests {
             assert!(error.to_string().contains(expected) && error.exit_code() == 4, "{error}");
         }
         for (name, expected) in
-            [("-", "not into a pipe"), ("/dev/null", "not into a pipe"), ("~/etcd.db", "your home directory")]
+            [("-", "not into a pipe"), ("/dev/null", "not into a pipe"), ("~/etcd.db", "did not expand ~")]
         {
             let error = SnapshotFileTarget::new(name.into(), None).err().unwrap();
             assert!(error.to_string().contains(expected) && error.exit_code() == 4, "{error}");

@@ -64,9 +64,9 @@ fn followed_words(
         )
     } else {
         format!(
-            "the kubelet follows {etcd} and starts etcd whenever it has ended. Take the control plane from it on every \
-             master first, here by `mkdir -p /root/manifests && mv {all} /root/manifests/`; then say --manifest-dir \
-             /root/manifests",
+            "the kubelet follows {etcd} and starts etcd whenever it has ended. Take the control plane from it on \
+             every master first, here by `mkdir -p /root/manifests && mv {all} /root/manifests/`; then pass \
+             --manifest-dir /root/manifests",
             all = files_of(&[&CLIENTS[..], &[ETCD]].concat()),
         )
     })

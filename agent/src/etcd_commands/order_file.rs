@@ -103,10 +103,10 @@ pub(super) fn was_followed(place: &EtcdDirectories, order: &FileOrder, path: &Pa
 
 fn followed_words(path: &Path, code: &str) -> String {
     format!(
-        "{} exists already, and this master followed it (order {code}): where others are still to be restored alike, \
-         bring it to them and give it there with --order. To restore all of them once more, say --replace-order: \
-         that makes a new order and keeps this one aside, and every master needs the new one before etcd starts \
-         anywhere",
+        "{} exists already, and this master followed it (order {code}): where others are still to be restored \
+         alike, bring it to them and give it there with --order. To restore all of them once more, pass \
+         --replace-order: that makes a new order and keeps this one aside, and every master needs the new one before \
+         etcd starts anywhere",
         path.display()
     )
 }

@@ -95,7 +95,7 @@ pub async fn run_pod_action(action: EtcdPodAction, out: &mut (dyn Write + Send))
     let mark = node.state_dir.join(INSTALLED);
     if !is_install && !found.is_supervised && mark.exists() {
         crashsafe::remove_file(&mark)?;
-        let words = format!("{} was written anew without the supervisor; that is known now\n", path.display());
+        let words = format!("{} was rewritten without the supervisor; it now counts as uninstalled\n", path.display());
         return Ok(print_report(
             out,
             output,
@@ -146,8 +146,8 @@ fn check_nothing_is_pending(place: &EtcdDirectories, is_install: bool) -> Result
     let files = [place.restore_db(), place.failed(), place.command()];
     if let Some(path) = files.iter().find(|path| path.symlink_metadata().is_ok()) {
         return Err(CommandError::Refused(format!(
-            "{} is there, so something is asked of this member that is not over: see `lifeboat etcd restore \
-             --status` and `lifeboat etcd status`, end it or take it back, then try again",
+            "{} exists, so an operation on this member is not over: see `lifeboat etcd restore --status` and \
+             `lifeboat etcd status`, end it or take it back, then try again",
             path.display()
         )));
     }

@@ -472,7 +472,7 @@ fn go_on(
     };
     let words = match perform_locked(&FileRestoreJob { place, tools: &tools, proven, stop }, lock, &mut say) {
         Ok(FileRestoreOutcome::Restored { result: _, old: _ }) => {
-            let words = "restored; start etcd and the API servers once every master is\n".to_owned();
+            let words = "restored; start etcd and the API servers once every master is restored\n".to_owned();
             return Ok(FileRestoreAnswer::done(words, report(FileRestoreState::Restored, place, order.as_ref())));
         }
         Ok(FileRestoreOutcome::Nothing | FileRestoreOutcome::Held) => "what was staged has gone".to_owned(),

@@ -186,8 +186,8 @@ pub fn stage_file(
     }
     let known = server.or_else(|| node.version_of_stopped_etcd()).ok_or_else(|| {
         CommandError::Refused(
-            "which etcd runs on this master is told neither by its image's tag nor by its data: say it with \
-             --etcd-version, such as 3.6"
+            "neither the image tag nor the data shows this master's etcd version: give it with --etcd-version, such \
+             as 3.6"
                 .to_owned(),
         )
     })?;

@@ -218,8 +218,8 @@ async fn fetch_uid_below(client: &MemberClient, prefix: &str) -> Result<String, 
             "is not there: has the API server another --etcd-prefix?"
         };
         CommandError::Refused(format!(
-            "whose backup it is cannot be read from etcd, for {key} {why}. Say --cluster, or set LIFEBOAT_CLUSTER \
-             once for all commands, with what this prints: kubectl get namespace kube-system -o \
+            "the cluster's UID cannot be read from etcd, because {key} {why}. Pass --cluster, or set \
+             LIFEBOAT_CLUSTER once for all commands, with what this prints: kubectl get namespace kube-system -o \
              jsonpath='{{.metadata.uid}}'"
         ))
     })

@@ -96,7 +96,7 @@ pub fn remove_supervisor(text: &str) -> Result<String, String> {
 
 /// Whether the changed manifest means the old one with the supervisor, and nothing else.
 fn check(before: &StaticPod, after: &str, directory: &str) -> Result<(), String> {
-    let strange = || "the changed manifest would not mean what it should; put the supervisor in by hand".to_owned();
+    let strange = || "the manifest cannot be edited safely; put the supervisor in by hand".to_owned();
     let changed = parse_static_pod(after).map_err(|_| strange())?;
     let (Some(old), Some(new)) = (before.container_running("etcd"), changed.container_running("etcd")) else {
         return Err(strange());

@@ -32,9 +32,10 @@ pub async fn run(
     }
     administrator::write_administrator_request(standing.directory.root(), name)?;
     let words = if name == RELEASE {
-        "this master goes on as soon as the restore is committed. Say it on every other master too"
+        "this master goes on as soon as the restore is committed. Run this command on every other master too"
     } else {
-        "asked for. Unless it is decided already, all masters put the old data back; see `lifeboat restore status`"
+        "cancellation requested. Unless the restore is committed already, all masters put the old data back; see \
+         `lifeboat restore status`"
     };
     writeln!(out, "{words}")?;
     Ok(())

@@ -46,7 +46,7 @@ pub async fn run(arguments: CleanupArguments, out: &mut (dyn Write + Send)) -> R
             }
         }
         let words = if is_any {
-            "nothing was removed; say --restore ID to remove what one restore keeps"
+            "nothing was removed; pass --restore ID to remove what one restore keeps"
         } else {
             "no restore of all masters keeps old data here; `lifeboat etcd restore --status` names that of restores \
              from a file"
@@ -67,8 +67,8 @@ pub async fn run(arguments: CleanupArguments, out: &mut (dyn Write + Send)) -> R
     if location_lost {
         writeln!(
             out,
-            "nobody else hears from this master how it ended. Should the location come back, nothing new begins in \
-             it before `lifeboat restore join --location FILE` was said here"
+            "this master no longer reports how the restore ended. If the location comes back, no new restore can \
+             start in it until you run `lifeboat restore join --location FILE` here"
         )?;
     }
     Ok(())

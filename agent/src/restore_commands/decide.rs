@@ -102,7 +102,7 @@ fn words_of(judgement: &JournalJudgement, sealed: &SealedOrder) -> String {
     match judgement {
         JournalJudgement::Missing(seats) => format!(
             "the journals of {} are missing: `lifeboat restore decide --surrender` there, copy what it names, and \
-             say --journal NODE=FILE for each",
+             pass --journal NODE=FILE for each",
             names(seats)
         ),
         JournalJudgement::NotSurrendered(seats) => format!(
@@ -147,7 +147,7 @@ async fn hand_over(
     }
     writeln!(
         out,
-        "{} writes no decision from now on. Copy {} to the master that decides, and say there: lifeboat restore \
+        "{} writes no decision from now on. Copy {} to the master that decides, and run there: lifeboat restore \
          decide --journal {}=FILE …",
         site.name,
         journal.display(),

@@ -66,7 +66,8 @@ pub async fn run(arguments: RestoreRunArguments, cancel: &CancellationToken) -> 
     }
     let location = LocationFile::read(&reach.location()).map_err(|error| {
         HostRestoreError::Refused(format!(
-            "how the location is reached is not known here ({error}): say `lifeboat restore join --location FILE`"
+            "this master does not know how to reach the location ({error}): run `lifeboat restore join --location \
+             FILE`"
         ))
     })?;
     // A mount that is missing is a store that does not answer: the restore has its time-outs for that, once it runs.

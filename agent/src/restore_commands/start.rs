@@ -290,8 +290,8 @@ async fn find_answering(lost: &[PlannedMember]) -> Vec<Finding> {
     let answering = futures::future::join_all(asked).await.into_iter().filter(|(_, is_listening)| *is_listening);
     let words = answering.map(|(PlannedMember { name, peer_url, .. }, _)| {
         format!(
-            "{name} is said to be lost, and its etcd answers at {peer_url}: leave --lost {name} away, or power that \
-                 machine off and wipe it"
+            "{name} is said to be lost, and its etcd answers at {peer_url}: omit --lost {name}, or power that \
+             machine off and wipe it"
         )
     });
     words.map(|words| Finding::new(FindingKind::LostMasterAnswers, words)).collect()

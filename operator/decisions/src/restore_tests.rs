@@ -1253,7 +1253,7 @@ fn nothing_is_ordered_before_an_agent_has_written_again() {
     world.heard = Some(15);
     world.set(json!({"spec": {"approval": world.code()}}));
     assert!(world.step(9_000).is_empty());
-    assert_shown(&world.object(), ExpectedReady::Unknown("AgentUnavailable"), "an agent must write again");
+    assert_shown(&world.object(), ExpectedReady::Unknown("AgentUnavailable"), "waiting for a new heartbeat");
     assert_eq!(world.assigned().2, Task::Plan);
     let mut again = world.clone();
     again.heard = Some(8_990);

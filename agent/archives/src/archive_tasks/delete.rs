@@ -59,7 +59,7 @@ pub async fn delete_archive(place: &ArchiveHandle, deletion: &ArchiveDeletion) -
     }
     rest?;
     if mark != DeletionMark::Written {
-        tracing::warn!(backup = %place.backup, "the store does not take the note who deleted this archive, and why");
+        tracing::warn!(backup = %place.backup, "the record of who deleted this archive, and why, could not be written");
     }
     Ok(())
 }

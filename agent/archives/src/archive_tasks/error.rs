@@ -28,7 +28,7 @@ pub enum ArchiveTaskError {
     #[error(transparent)]
     Ownership(#[from] OwnershipError),
     /// A mark cannot be read or written.
-    #[error("{uri}: {source}; look at who writes there")]
+    #[error("{uri}: {source}; check who has write access to the location")]
     Document {
         /// The mark.
         uri: String,

@@ -25,7 +25,8 @@ pub async fn verify_archive(
     let (level, shortfall) = match facts.content {
         Content::Verified(_) => (VerificationLevel::Content, None),
         Content::Unverified { reason } => {
-            let words = format!("the pages cannot be checked by this version, so not by another reading: {reason}");
+            let words =
+                format!("this version cannot check the pages, so reading the archive again would not help: {reason}");
             (VerificationLevel::Checksum, Some(TaskError::new(Reason::NotSupported, words)))
         }
     };

@@ -138,7 +138,7 @@ pub enum LocationFileError {
         words: String,
     },
     /// It describes several.
-    #[error("{path} describes several locations: say --name with one of {names}", path = .path.display())]
+    #[error("{path} describes several locations: pass --name with one of {names}", path = .path.display())]
     Several {
         path: PathBuf,
         /// What they are called.
@@ -707,7 +707,7 @@ mod tests {
         };
         let (_dir, path) = written(&format!("kind: List\nitems: [{}, {}]", item("offsite"), item("onsite")));
         let error = LocationFile::read(&path).unwrap_err();
-        assert!(error.to_string().ends_with("say --name with one of offsite, onsite"), "{error}");
+        assert!(error.to_string().ends_with("pass --name with one of offsite, onsite"), "{error}");
         assert_eq!(crate::archives::ArchiveError::from(error).exit_code(), 4);
         assert_eq!(LocationFile::read_named(&path, Some("onsite")).unwrap().name(), "onsite");
         let error = LocationFile::read_named(&path, Some("nosuch")).unwrap_err().to_string();

@@ -50,7 +50,7 @@ impl OwnershipArguments {
             Ok(()) => Ok(()),
             Err(OwnershipError::Store(error)) => Err(error.into()),
             Err(OwnershipError::OwnedByAnother(_)) => {
-                Err(refused("the id of this host does not stand in owner.json of the cluster".to_owned()))
+                Err(refused("the id of this host is not listed in owner.json of the cluster".to_owned()))
             }
             Err(OwnershipError::Unclaimed { uri }) => {
                 Err(refused(format!("{uri} is not there, so nobody has said whose archives these are")))
@@ -73,7 +73,9 @@ pub async fn confirm_change(
         return Ok(());
     }
     if !io::stdin().is_terminal() {
-        return Err(ArchiveError::Refused("nobody can be asked here: say --yes if it is to be done".to_owned()));
+        return Err(ArchiveError::Refused(
+            "there is no terminal to ask for confirmation: pass --yes to go ahead".to_owned(),
+        ));
     }
     ask(out, question, || io::stdin().lock(), cancel).await
 }

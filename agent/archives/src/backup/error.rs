@@ -70,8 +70,8 @@ pub enum BackupError {
     },
     /// There is a manifest and another archive.
     #[error(
-        "{uri} has {found} bytes, the manifest of this backup says {expected}: look at who writes there; make a new \
-         backup"
+        "{uri} has {found} bytes, the manifest of this backup says {expected}: check who has write access to the \
+         location; make a new backup"
     )]
     DataDiffers {
         /// The archive.

@@ -112,7 +112,7 @@ pub fn judge_archive(listed: &ListedBackup, manifest: &Manifest, archive: Option
     }
     let Some(archive) = archive else { return ArchiveCondition::Sound };
     if archive.stored != expected || archive.sha256 != fingerprint_of(&manifest.snapshot.sha256) {
-        let words = "the manifest is of another snapshot than the one that this record is of";
+        let words = "the manifest describes a different snapshot than this EtcdBackup";
         return ArchiveCondition::Corrupt(words.to_owned());
     }
     ArchiveCondition::Sound

@@ -163,7 +163,7 @@ impl OwnershipChecker<'_> {
             match plan_ownership(found.as_ref(), claim, self.cluster, self.me, now) {
                 OwnershipPlan::Keep(record) => {
                     if let Err(error) = self.renew(now).await {
-                        tracing::warn!(%error, "owner.json is not written anew, and may fall to a rule of the bucket");
+                        tracing::warn!(%error, "owner.json was not refreshed, so a lifecycle rule may delete it");
                     }
                     return Ok(record);
                 }

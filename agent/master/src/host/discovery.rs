@@ -317,7 +317,7 @@ fn apply_overrides(overrides: &EtcdOverrides, facts: &HostFacts, found: &mut Etc
         let served = loopback_urls(&found.listen_client_urls);
         if found.alone_problem.is_none() && !served.iter().any(|served| served == url.trim_end_matches('/')) {
             found.alone_problem = Some(format!(
-                "a restore runs etcd for this host alone at {}, and --etcd-endpoint is {url}: leave that away, or \
+                "a restore runs etcd for this host alone at {}, and --etcd-endpoint is {url}: omit that flag, or \
                  give one of these",
                 served.join(" and ")
             ));

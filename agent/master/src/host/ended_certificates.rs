@@ -33,8 +33,9 @@ pub fn find_ended_certificates(
         .collect();
     (!words.is_empty()).then(|| {
         format!(
-            "certificates of etcd have ended, which no restore mends: {}. Renew them on every master (kubeadm: \
-             `kubeadm certs renew all`), restart the pods of the control plane, and see whether etcd serves again",
+            "certificates of etcd have expired, and a restore does not fix that: {}. Renew them on every master \
+             (kubeadm: `kubeadm certs renew all`), restart the pods of the control plane, and see whether etcd \
+             serves again",
             words.join(", ")
         )
     })

@@ -34,8 +34,8 @@ pub fn host_launch_of(pod: &StaticPod, container: &PodContainer) -> Result<HostE
         Some((first, _)) if first.starts_with('-') => words.as_slice(),
         Some((first, _)) => {
             return Err(format!(
-                "a restore runs etcd on the host itself for a while, and here {first} starts it, whose ways are not \
-                 known"
+                "a restore runs etcd on the host itself for a while, and here {first} starts it, a program that \
+                 Lifeboat does not know"
             ));
         }
         None => return Err("etcd's manifest says nothing of how it is started".to_owned()),

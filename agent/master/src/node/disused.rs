@@ -21,8 +21,8 @@ pub async fn disused_etcd_message(client: &MemberClient, found: &EtcdDiscovery) 
     is_disused.then(|| {
         format!(
             "no API server writes to the etcd at {}: the one of this master uses {used}. Back up that one, on its \
-             own hosts or with --etcd-endpoint; was this one left behind, remove its manifest. If it is the right \
-             one all the same, say --etcd-endpoint {}",
+             own hosts or with --etcd-endpoint; if this one was left behind, remove its manifest. If it is the right \
+             one all the same, pass --etcd-endpoint {}",
             client.url(),
             client.url()
         )

@@ -50,7 +50,8 @@ pub fn plan_findings(seen: &InspectionFacts<'_>) -> Vec<Finding> {
     if manifest.cluster.uid != *cluster || !["", sha256].contains(known_sha256) {
         find(
             Kind::Untrusted,
-            "the manifest in the location is not the one that this cluster knows of: look at who writes there"
+            "the manifest in the location is not the one that this cluster knows of: check who has write access to \
+             the location"
                 .to_owned(),
         );
     }
@@ -86,7 +87,7 @@ pub fn plan_findings(seen: &InspectionFacts<'_>) -> Vec<Finding> {
                 ),
                 RequestForm::Command => format!(
                     "name the public key of whoever made it with --trust-keys, or, if you are sure of this very \
-                     snapshot, say --trust {sha256}"
+                     snapshot, pass --trust {sha256}"
                 ),
             };
             find(Kind::Untrusted, format!("no key that is known here signed the manifest: {ways}"));
@@ -117,12 +118,12 @@ pub fn plan_findings(seen: &InspectionFacts<'_>) -> Vec<Finding> {
         let emptied = match form {
             RequestForm::Object => "",
             RequestForm::Command => {
-                ". If this master was emptied and began a cluster of its own since, say --without-data"
+                ". If this master was emptied and began a cluster of its own since, pass --without-data"
             }
         };
         find(
             Kind::MembersDiffer,
-            format!("members were {then} at the time of the backup; restored are those of now, {now}{emptied}"),
+            format!("members were {then} at the time of the backup; the restore uses the current ones, {now}{emptied}"),
         );
     }
     for words in members_apart(members) {
@@ -132,15 +133,16 @@ pub fn plan_findings(seen: &InspectionFacts<'_>) -> Vec<Finding> {
     if differ(&manifest.cluster.encryption_config_sha256, &fingerprints.encryption_config) {
         find(
             Kind::KeysDiffer,
-            "the API server's encryption configuration is another one than at the time of the backup: without its \
-             keys of then, Secrets cannot be read afterwards"
+            "the API server's encryption configuration has changed since the backup: without the old keys, Secrets \
+             cannot be read after the restore"
                 .to_owned(),
         );
     }
     if differ(&manifest.cluster.service_account_key_sha256, &fingerprints.service_account_key) {
         find(
             Kind::KeysDiffer,
-            "the service-account keys are others than at the time of the backup: tokens of then are not accepted"
+            "the service-account keys have changed since the backup: tokens signed with the old keys are not \
+             accepted"
                 .to_owned(),
         );
     }
@@ -151,9 +153,8 @@ pub fn plan_findings(seen: &InspectionFacts<'_>) -> Vec<Finding> {
         find(
             Kind::NotCompared,
             format!(
-                "etcd {version} may not say what it holds once somebody has written to it, and then the restore is \
-                 taken back: update etcd to 3.5.10 or newer first, or restore from a file with `lifeboat etcd \
-                 restore`"
+                "etcd {version} may refuse to hash the restored data after a write, and then the restore is rolled \
+                 back: update etcd to 3.5.10 or newer first, or restore from a file with `lifeboat etcd restore`"
             ),
         );
     }
@@ -170,8 +171,8 @@ fn members_apart(members: &[ListedMember]) -> Vec<String> {
     let is_storable = |name: &str| !name.contains('/') && ObjectKey::parse(name).is_ok();
     let others = names.iter().filter(|name| !is_storable(name)).map(|name| {
         format!(
-            "member {name:?} has a name that cannot be part of an object's in the location: give its etcd \
-                 another --name"
+            "member {name:?} has a name that cannot be used in an object key of the location: give its etcd another \
+             --name"
         )
     });
     twice.chain(others).collect()
@@ -182,7 +183,7 @@ fn members_apart(members: &[ListedMember]) -> Vec<String> {
 pub fn refused_safety(wanted: SafetyBackup, node: &str, refusal: &str, form: RequestForm) -> Option<Finding> {
     let without = match form {
         RequestForm::Object => "make the request again with spec.cluster.safetyBackup: Skip",
-        RequestForm::Command => "say --safety skipped",
+        RequestForm::Command => "pass --safety skipped",
     };
     match wanted {
         SafetyBackup::Skip => None,

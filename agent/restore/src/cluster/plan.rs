@@ -162,14 +162,14 @@ fn data_findings(facts: &HostPlanFacts, cluster: &ManifestCluster, said: &HostAc
     if given_up_uids.contains(&cluster.uid) {
         find(
             FindingKind::MasterUnable,
-            "the data here is that of the backup's own cluster: leave --without-data away, and it is kept as the way \
-             back. That flag is for masters that were emptied",
+            "this master has data of the backup's own cluster: omit --without-data, so that the data is kept for a \
+             rollback. That flag is for masters that were emptied",
         );
     }
     if !cluster_uids.is_empty() && !cluster_uids.contains(&cluster.uid) {
         let words = format!(
-            "the backup is of cluster {}, the data here of {}; if this master was emptied and began a cluster of its \
-             own since, say --without-data",
+            "the backup is of cluster {}, the data here of {}; if this master was emptied and began a cluster of \
+             its own since, pass --without-data",
             cluster.uid,
             cluster_uids.join(", ")
         );
@@ -179,9 +179,9 @@ fn data_findings(facts: &HostPlanFacts, cluster: &ManifestCluster, said: &HostAc
         && said.cluster.as_ref() != Some(&cluster.uid)
     {
         let words = format!(
-            "which cluster the data here is of cannot be read: its objects are encrypted at rest, or there is no \
-             Kubernetes in it. The backup is of the cluster whose kube-system has UID {uid}; if that is this one, or \
-             is meant, say --allow-other-cluster {uid}",
+            "cannot tell which cluster this master's data belongs to: its objects are encrypted at rest, or there \
+             is no Kubernetes in it. The backup is of the cluster whose kube-system has UID {uid}; if that is this \
+             one, or is meant, pass --allow-other-cluster {uid}",
             uid = cluster.uid
         );
         find(FindingKind::OtherCluster, &words);
@@ -232,7 +232,8 @@ fn left_out(request: &ClusterRestore, facts: &HostPlanFacts, members: &[ListedMe
     let own = facts.own.name.as_deref().unwrap_or_default();
     let takes_part = |name: &str| request.lost.iter().all(|lost| lost.as_str() != name);
     if !takes_part(own) || members.iter().all(|member| member.name != own) {
-        words.push(format!("this master, {own}, is not among the members: say --member NAME=PEERURL for each of them"));
+        words
+            .push(format!("this master, {own}, is not among the members: pass --member NAME=PEERURL for each of them"));
     }
     words.into_iter().map(|words| Finding::new(FindingKind::UnknownMember, words)).collect()
 }

@@ -171,7 +171,7 @@ fn a_master_that_was_not_emptied_keeps_its_data() {
         planned(|scenario| (scenario.facts.placed_cluster, scenario.facts.given_up_uids) = (None, vec![uid.to_owned()]))
             .blockers
     };
-    assert!(has(&blockers("uid"), "MasterUnable", "leave --without-data away"));
+    assert!(has(&blockers("uid"), "MasterUnable", "omit --without-data"));
     assert_eq!(blockers("began-since"), Vec::<String>::new());
 }
 

@@ -44,8 +44,8 @@ pub async fn find_refusal_of_location(
         // One that nobody owns is claimed by the backup itself.
         Ok(()) | Err(OwnershipError::Unclaimed { .. }) => None,
         Err(OwnershipError::OwnedByAnother(others)) if others.owner.uid == cluster => Some(format!(
-            "the archives belong to other masters of this cluster, says {}. Begin on one of those; or say `lifeboat \
-             backup create --location FILE --join-owners` here, which also makes a backup of now",
+            "the archives belong to other masters of this cluster, says {}. Begin on one of those; or run `lifeboat \
+             backup create --location FILE --join-owners` here, which also takes a new backup",
             others.uri
         )),
         Err(OwnershipError::Store(error)) if error.class() != ErrorClass::Refused => None,

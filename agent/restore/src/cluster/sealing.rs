@@ -73,7 +73,8 @@ pub async fn check_store_can_coordinate(store: &dyn ObjectStore, own: &NodeName)
                 .to_owned(),
         )),
         Err(error) if error.class() == ErrorClass::Refused => Err(HostRestoreError::Refused(format!(
-            "this master may not write into the location, where all masters meet: {error}. Nothing was changed"
+            "this master may not write into the location, which the masters need to coordinate the restore: \
+             {error}. Nothing was changed"
         ))),
         Err(error) => Err(failed(&error)),
     }

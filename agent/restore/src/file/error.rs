@@ -26,8 +26,8 @@ pub enum FileRestoreError {
     )]
     TornCopy { path: PathBuf, source: SnapshotError },
     #[error(
-        "{path} has every page of etcd's database, all sound, but not the SHA-256 that ends a snapshot, as a copy of \
-         member/snap/db: say --skip-hash-check to restore it",
+        "{path} has every page of etcd's database, all sound, but not the SHA-256 that ends a snapshot, as a copy \
+         of member/snap/db: pass --skip-hash-check to restore it",
         path = .0.display()
     )]
     NoChecksum(PathBuf),
@@ -54,11 +54,11 @@ pub enum FileRestoreError {
     NoTool(String),
     #[error("etcd's own tool failed: {0}")]
     Tool(String),
-    #[error("what etcd's tool made of the file is not what was in it: {0}")]
+    #[error("the data that etcdutl restored differs from the file: {0}")]
     ReadBack(String),
     #[error(
-        "the new data did not outlast what cut the exchange off; the old is in place again, and held: restore once \
-         more by the same file and order"
+        "the restore was interrupted and the new data was damaged. The old data is back in place and etcd is held: \
+         restore again with the same file and order"
     )]
     DidNotLast,
     #[error("stopped before the exchange; it begins anew at the next start")]

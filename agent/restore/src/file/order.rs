@@ -62,21 +62,21 @@ pub struct OrderSnapshot {
 pub enum OrderError {
     #[error(
         "this node's etcd is {own}, which is not among the members of the restore ({members}): a file of another \
-         cluster, or a master that joined, left or moved since; where the list is right except for that, mint the \
+         cluster, or a master that joined, left or moved since; where the list is right except for that, create the \
          order with --member NAME=PEERURL for each master, and with --replace-order where there is one already"
     )]
     NotAMember { own: String, members: String },
     #[error(
         "this node's etcd is {own} by its manifest, and {listed} in the list of members: where the list is right, \
-         correct --initial-advertise-peer-urls in the manifest; where the manifest is right, mint the order with \
+         correct --initial-advertise-peer-urls in the manifest; where the manifest is right, create the order with \
          --member NAME=PEERURL for each master, and with --replace-order where there is one already"
     )]
     Moved { own: String, listed: String },
     #[error(
-        "{first} mints the order, so that there is one only: run this on {first} first, then bring the file that it \
-         writes here and give it with --order; if {first} is lost for good, say --lost {first} and name every master \
-         that is left with --member NAME=PEERURL: the first of those mints, and {first} must not come back before \
-         its disk is emptied"
+        "only {first} creates the order, so that all masters use the same one: run this on {first} first, then \
+         bring the file that it writes here and give it with --order; if {first} is lost for good, pass --lost \
+         {first} and name every master that is left with --member NAME=PEERURL: the first of those creates the \
+         order, and {first} must not come back before its disk is emptied"
     )]
     NotTheFirst { first: String },
     #[error("the file has SHA-256 {found}, the order is for {expected}: every master needs the same file")]

@@ -83,7 +83,7 @@ impl GuardWatch {
 
     fn complain(&mut self, words: &str) {
         if self.trouble != words {
-            tracing::warn!(error = words, "whether this master may run cannot be told; all stays as it is");
+            tracing::warn!(error = words, "cannot tell whether this master may run; nothing is changed");
             words.clone_into(&mut self.trouble);
         }
     }
@@ -177,7 +177,9 @@ impl GuardWatch {
         if self.beat.1.elapsed() < FORSAKEN_AFTER {
             return Ok(GuardState::Free);
         }
-        tracing::info!("no agent has been heard of for an hour: this guard goes, and comes back with the next one");
+        tracing::info!(
+            "no agent heartbeat for an hour: the guard removes itself, and the next agent installs it again"
+        );
         self.directory.release()?;
         Ok(GuardState::Unwanted)
     }
@@ -202,7 +204,7 @@ fn words_of(reason: HoldReason, order: Option<&Order>) -> String {
              make it a member again, {rejoin}. {overrule}"
         ),
         HoldReason::LostUndecided => format!(
-            "{held}: {restore} is under way and calls this master lost. It is looked again every few seconds; once \
+            "{held}: {restore} is under way and calls this master lost. The guard checks every few seconds; once \
              that restore has ended, this master starts or says what to do"
         ),
         HoldReason::PeersElsewhere | HoldReason::Asking => format!(

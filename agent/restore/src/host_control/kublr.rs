@@ -156,7 +156,7 @@ impl ControlPlaneRuntime for KublrRuntime {
         while begun.elapsed() < OPENS_WITHIN && self.programs.look()?.etcd.is_empty() {
             if !own.runs() {
                 let how = own.end(Duration::ZERO).await;
-                tracing::warn!("etcd ended at once ({how}); its own words are above");
+                tracing::warn!("etcd ended at once ({how}); its log is above");
                 tokio::time::sleep(REST).await;
                 return Ok(true);
             }

@@ -147,7 +147,7 @@ impl MasterHostControl {
             }
             Err(_elapsed) => {
                 self.hearing = Some((id, hearing));
-                Err("etcd is reading all that it holds, for the comparison with the others".to_owned())
+                Err("etcd is hashing its data, to compare it with the other members".to_owned())
             }
         }
     }

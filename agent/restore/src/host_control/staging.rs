@@ -92,7 +92,7 @@ async fn fetch(
     let found = manifests.fetch(&backup.backup_id).await.map_err(of_manifest)?.manifest;
     if found.snapshot.sha256 != backup.sha256 {
         return Err(permanent_error(format!(
-            "the manifest of {} names another snapshot than the order: look at who writes there",
+            "the manifest of {} names another snapshot than the order: check who has write access to the location",
             backup.backup_id
         )));
     }

@@ -128,7 +128,7 @@ impl AdministratorChannel for HostAdministratorChannel {
             ExecutorNotice::GivesUp(words) => {
                 tracing::warn!("gives up: {words}");
                 if let Err(error) = crashsafe::replace_file(&self.root.join(WHY), words.as_bytes(), 0o600) {
-                    tracing::warn!(%error, "why it is given up is said in this log alone");
+                    tracing::warn!(%error, "the reason for giving up could not be saved; it is only in this log");
                 }
             }
             ExecutorNotice::Recorded(record) => {

@@ -222,9 +222,9 @@ pub fn cleanup_obstacle(standing: Option<&LocalRestoreStatus>, location_lost: bo
         None => Some("it was never sealed here"),
         Some(standing) if standing.outcome.is_none() => Some("it is not over: what it keeps may be needed yet"),
         Some(standing) if standing.owes && !location_lost => Some(
-            "it has ended here, but its location has not taken that yet: until then the other masters cannot learn \
-             it, and nothing new begins there. Wait for the location; if it is lost for good, say the same with \
-             --location-lost",
+            "it has ended here, but the outcome is not written to its location yet: until then the other masters \
+             cannot learn it, and no new restore can start there. Wait for the location; if it is lost for good, \
+             repeat this command with --location-lost",
         ),
         Some(_) => None,
     }

@@ -108,13 +108,12 @@ pub fn check_alarms(cluster: &ClusterReport, own: Option<EtcdMemberId>) -> Resul
         |kind: &'static str| alarms.iter().filter(move |alarm| alarm.kind == kind).map(move |alarm| alarm.member_id);
     if let Some(other) = raised("CORRUPT").find(|&id| Some(id) != own) {
         return Err(format!(
-            "etcd raised the alarm CORRUPT for {}: nobody knows then whose data is right, so nothing is taken from \
-             the others; compare the members (`etcdctl endpoint hashkv --cluster`), or restore all of them from a \
-             backup",
+            "etcd raised the alarm CORRUPT for {}: it is unknown which member has the right data, so none is \
+             copied; compare the members (`etcdctl endpoint hashkv --cluster`), or restore all of them from a backup",
             name_of(other)
         ));
     }
-    let wanted = "then say `lifeboat etcd reinitialize` again";
+    let wanted = "then run `lifeboat etcd reinitialize` again";
     if raised("CORRUPT").next().is_some() {
         return Err(format!(
             "etcd raised the alarm CORRUPT for this member and refuses every write until it is taken back, also the \

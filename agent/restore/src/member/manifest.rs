@@ -56,7 +56,7 @@ fn rewritten(text: &str, initial_cluster: &str) -> Result<String, String> {
     if means(&pod, initial_cluster) {
         return Ok(document.to_text());
     }
-    Err("etcd is started by a shell or with a configuration file, which a member that joins must be told otherwise: \
+    Err("etcd is started by a shell or with a configuration file, so its settings cannot be changed for joining: \
          give its settings as arguments in its manifest"
         .to_owned())
 }

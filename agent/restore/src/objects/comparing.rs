@@ -102,8 +102,8 @@ fn doubt_of(marks: &ClusterEvidence, cluster: &str, is_signed: bool) -> Option<F
     }
     let uids = marks.uids.iter().cloned().collect::<Vec<_>>().join(", ");
     Some(if uids.is_empty() {
-        let words = "which cluster the backup's data is of cannot be read, because its objects are encrypted at \
-                     rest, and no key that is known here signed its manifest, which says that it is";
+        let words = "cannot tell which cluster the backup's data belongs to, because its objects are encrypted at \
+                     rest, and no key that is known here signed its manifest, so the cluster named there is not proven";
         Finding::new(FindingKind::NotCompared, format!("{words} {cluster}"))
     } else {
         let words =

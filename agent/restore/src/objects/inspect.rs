@@ -174,7 +174,8 @@ fn needs_api(location: &EtcdBackupLocation, is_set: impl Fn(&str) -> bool) -> Op
         |host: &String| host.ends_with(".svc") || host.contains(".svc.") || host.ends_with(".cluster.local");
     if let Some(host) = host.filter(is_service) {
         return Some(format!(
-            "{host} is a Service of this cluster, which nobody finds while the API is away: name a store outside"
+            "{host} is a Service of this cluster, which cannot be reached while the API is down: use a store \
+             outside the cluster"
         ));
     }
     (bucket.credentials_secret_ref().is_none() && bucket.pod_identity().iter().any(|name| is_set(name))).then(|| {

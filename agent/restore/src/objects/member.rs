@@ -121,7 +121,7 @@ impl RestoreAgent {
         // Whoever was killed in between has given it, or has not: an answer tells.
         if !directory.was_command_written() && !place.command_result().exists() {
             if !write_command(place, &asked.endpoints).map_err(refused)? {
-                tracing::info!("a command is there already; its answer is waited for");
+                tracing::info!("a command file exists already; waiting for its result");
             }
             directory.note_command_written().map_err(refused)?;
         }
@@ -129,7 +129,8 @@ impl RestoreAgent {
             let Some(answer) = answer_to_command(place, asked.time) else {
                 // Lifeboat's supervisor leaves it there until it has answered.
                 if node.discovery().is_supervised && !is_given(place) && !place.command_result().exists() {
-                    let message = "the command was taken away before it was obeyed: nothing was changed".to_owned();
+                    let message =
+                        "the command file was removed before etcd's pod ran it: nothing was changed".to_owned();
                     let end = MemberEnd { restore_id: id.to_string(), rejoined: false, message };
                     directory.write_end(&end).map_err(refused)?;
                     continue;

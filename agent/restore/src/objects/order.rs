@@ -64,8 +64,8 @@ impl RestoreAgent {
         let Some(signer) = &keys.signer else {
             return Err(RestoreTaskError::Because(
                 Reason::PlanRefused,
-                "this installation's key is not known here, so that nobody would believe the order: the operator \
-                 makes it (Secret lifeboat-installation)"
+                "this installation's key is not known here, so the order cannot be signed. Check that the operator \
+                 runs: it creates the key (Secret lifeboat-installation)"
                     .to_owned(),
             ));
         };

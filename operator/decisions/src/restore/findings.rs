@@ -108,7 +108,7 @@ pub(super) fn collect_findings(grounds: &PlanInput<'_>, masters: &RestorePartici
 fn unknown(taking_part: &[ListedMaster<'_>]) -> Finding {
     let others = taking_part.iter().filter(|master| !master.seen.is_some_and(has_fresh_agent));
     let others: Vec<&str> = others.map(|master| master.node.as_str()).collect();
-    let mut words = "without the API nobody tells which objects changed since the backup".to_owned();
+    let mut words = "without the API it is unknown which objects changed since the backup".to_owned();
     if !others.is_empty() {
         words += &format!(
             ", nor of {} what room, quota and version of etcd they have, and what keeps them from taking part",

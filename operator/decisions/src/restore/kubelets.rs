@@ -288,8 +288,8 @@ pub(super) fn words(restarts: &KubeletRestarts) -> String {
         (None, _) if skipped.is_empty() => words,
         (None, _) => words + ". `systemctl restart kubelet` there once they are back",
         (Some(problem), Some(node)) => format!(
-            "{words}. Turns went by the nodes' names and ended at {node}: {problem}. See to it, then `systemctl \
-             restart kubelet` there and on all workers that follow by name, one after another"
+            "{words}. The restarts went in order of node names and stopped at {node}: {problem}. Fix that, then run \
+             `systemctl restart kubelet` there and on all workers that follow by name, one after another"
         ),
         (Some(problem), None) => {
             format!("{words}; {problem}. `systemctl restart kubelet` on each worker, one after another")

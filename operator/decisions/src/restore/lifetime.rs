@@ -54,7 +54,7 @@ impl RestoreEvaluation<'_> {
         }
         if let Some(restored) = self.rewound().filter(|_| !is_anew) {
             let words = format!(
-                "the cluster was restored at {restored}, and this request is of before that; raise spec.attempt to \
+                "the cluster was restored at {restored}, and this request is older than that; raise spec.attempt to \
                  run it all the same"
             );
             return self.fail(Reason::Superseded, words);

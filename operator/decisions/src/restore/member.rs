@@ -20,7 +20,7 @@ pub(super) fn member_advice(plan: &RestorePlan, member: &MemberPlan) -> String {
     let kinds: Vec<&str> = plan.warnings.iter().map(|line| kind_of(line)).collect();
     let warnings = if kinds.is_empty() { String::new() } else { format!(" Mind the warnings: {}.", kinds.join(", ")) };
     format!(
-        "the member of {node_name} ({state}) would leave the cluster and come back without data; that it gets from \
+        "the member of {node_name} ({state}) would leave the cluster and join again empty, then copy the data from \
          the others{size}. The API server of {node_name} is away meanwhile. {quorum}.{warnings} Read status.plan; to \
          start, copy status.plan.approvalCode ({}) into spec.approval",
         plan.approval_code.as_deref().unwrap_or_default()

@@ -48,8 +48,8 @@ impl RestoreEvaluation<'_> {
         let bounds = SignedDuration::from_secs(stage_seconds.saturating_add(outage_seconds));
         let deadline = after(after(assignment.time.0, bounds), TO_BE_TOLD);
         if self.now >= deadline {
-            let words = "no master has told how the restore ended, and its time is over: `lifeboat restore status` \
-                         on the masters knows";
+            let words = "no master has reported how the restore ended, and its deadline has passed: run `lifeboat \
+                         restore status` on the masters";
             return self.fail(Reason::DeadlineExceeded, words.to_owned());
         }
         let progress = self.progress();

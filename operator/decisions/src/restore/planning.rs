@@ -246,9 +246,8 @@ impl RestoreEvaluation<'_> {
     /// Approved as it is at this moment: the one order.
     fn order(&mut self, plan: &RestorePlan, assignment: &Assignment) -> ConditionsUpdate {
         if !self.is_heard() {
-            let words = "the plan was approved; before it is ordered an agent must write again, which tells of a \
-                         restore that this cluster may have gone through (are the clocks of operator and masters \
-                         alike?)";
+            let words = "the plan was approved; waiting for a new heartbeat of an agent, which shows whether this \
+                         cluster was restored meanwhile. If this lasts, compare the clocks of operator and masters";
             return Self::held_back(Reason::AgentUnavailable, words);
         }
         let bound = Some(&assignment.node_name).filter(|node| self.is_fresh(node)).cloned();

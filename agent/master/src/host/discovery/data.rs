@@ -93,7 +93,7 @@ fn take_kublr_volume(facts: &HostFacts, found: &mut EtcdDiscovery) {
         Some(mounted) if facts.is_one_volume => found.volume = Some(mounted),
         Some(mounted) => {
             found.volume_conflict = Some(format!(
-                "{source} says that etcd's data volume is {}, its manifest mounts {}: say --data-dir",
+                "{source} says that etcd's data volume is {}, its manifest mounts {}: pass --data-dir",
                 path.display(),
                 mounted.display()
             ));
@@ -107,8 +107,7 @@ fn take_kublr_volume(facts: &HostFacts, found: &mut EtcdDiscovery) {
 pub fn take_given_directory(data_dir: &Path, facts: &HostFacts, found: &mut EtcdDiscovery) {
     if let Some(told) = &facts.contradicted_data_dir {
         found.restore_problems.push(format!(
-            "--data-dir is {}, and etcd's manifest starts it from {}: leave --data-dir away, or change the manifest \
-             first",
+            "--data-dir is {}, and etcd's manifest starts it from {}: omit --data-dir, or change the manifest first",
             data_dir.display(),
             told.display()
         ));

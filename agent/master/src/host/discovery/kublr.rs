@@ -35,12 +35,15 @@ impl KublrFiles {
                 Ok(Some(path)) if path.is_absolute() => return StoragePath::Known { path, source },
                 Ok(Some(path)) => {
                     return StoragePath::NotUnderstood(format!(
-                        "{source} says that etcd_storage.path is {path:?}, which is no absolute path: say --data-dir"
+                        "{source} says that etcd_storage.path is {path:?}, which is no absolute path: pass \
+                         --data-dir"
                     ));
                 }
                 Ok(None) => {}
                 Err(words) => {
-                    return StoragePath::NotUnderstood(format!("{source} is not understood ({words}): say --data-dir"));
+                    return StoragePath::NotUnderstood(format!(
+                        "{source} is not understood ({words}): pass --data-dir"
+                    ));
                 }
             }
         }
