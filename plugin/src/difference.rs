@@ -1,15 +1,16 @@
 //! `diff`: what was added, changed and deleted since a backup, until now or until another backup. Reads only.
 
+use lifeboat_recovery::comparison::changed_fields;
+use lifeboat_recovery::exclusion::maker_of;
+use lifeboat_recovery::identity::ObjectIdentity;
+use lifeboat_recovery::screen::{ObjectDifference, difference_screen};
+use lifeboat_recovery::two_clusters::FoundInBoth;
 use serde_json::{Value, json};
 
 use crate::cli::{ConnectionArguments, DiffArguments};
 use crate::failure::CommandFailure;
-use crate::opened_backup::{FoundInBoth, OpenedBackups, TwoClusters};
+use crate::opened_backup::OpenedBackups;
 use crate::output::{CommandAnswer, document};
-use crate::recovery::comparison::changed_fields;
-use crate::recovery::exclusion::maker_of;
-use crate::recovery::identity::ObjectIdentity;
-use crate::recovery::screen::{ObjectDifference, difference_screen};
 
 /// Compares.
 pub async fn run_diff(
@@ -18,8 +19,8 @@ pub async fn run_diff(
     width: usize,
 ) -> Result<CommandAnswer, CommandFailure> {
     let opened = OpenedBackups::reach(connection, &mut arguments.selection, arguments.with.as_deref()).await?;
-    let clusters = TwoClusters::connect(connection, &arguments.selection, opened).await?;
-    let found = clusters.read(&arguments.selection).await?;
+    let clusters = opened.connect(connection, &arguments.selection).await?;
+    let found = clusters.read(arguments.selection.selector.as_deref()).await?;
     let is_whole = clusters.named.is_empty() && arguments.selection.selector.is_none();
     let is_meant =
         |identity: &ObjectIdentity| found.wanted.contains(identity) || is_whole && clusters.is_meant(identity);

@@ -11,11 +11,9 @@ mod backup;
 mod checks;
 mod cli;
 mod cluster;
-mod cluster_objects;
 mod completion;
 mod connection;
 mod difference;
-mod failure;
 mod installation;
 mod kept_backup;
 mod observed;
@@ -25,7 +23,6 @@ mod opening;
 mod output;
 mod progress;
 mod recover;
-mod recovery;
 #[cfg(test)]
 mod reference_tests;
 mod report;
@@ -36,6 +33,7 @@ use std::io::Write;
 use std::process::ExitCode;
 
 use clap::Parser;
+use lifeboat_recovery::failure;
 
 use crate::archives::{run_list, run_pin, run_unpin};
 use crate::backup::run_backup;

@@ -25,7 +25,7 @@ const OF_THE_MOMENT: [(&str, &str); 15] = [
     ("metrics.k8s.io", "NodeMetrics"),
 ];
 /// Those of Lifeboat that agents write, or that would begin a restore.
-const OF_LIFEBOAT: [&str; 3] = ["EtcdBackup", "EtcdMember", "EtcdRestore"];
+const OF_LIFEBOAT: [&str; 4] = ["EtcdBackup", "EtcdMember", "EtcdRecovery", "EtcdRestore"];
 /// Kinds that hold something of their own also where a controller made them, such as a password.
 const WITH_DATA: [&str; 5] = ["Secret", "ConfigMap", "PersistentVolumeClaim", "ServiceAccount", "Namespace"];
 

@@ -4,7 +4,7 @@ use proptest::prelude::*;
 use proptest::sample::{select, subsequence};
 
 use super::*;
-use crate::recovery::owners::adoption;
+use crate::owners::adoption;
 
 const KINDS: [(&str, &str); 9] = [
     ("v1", "ConfigMap"),

@@ -12,11 +12,11 @@ use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
+use crate::exclusion::is_of_the_moment;
 use crate::failure::{AccessRight, CommandFailure, with_causes};
-use crate::recovery::exclusion::is_of_the_moment;
-use crate::recovery::identity::{ObjectIdentity, ObjectKind};
-use crate::recovery::plan::ObjectsByIdentity;
-use crate::recovery::selection::ServedKind;
+use crate::identity::{ObjectIdentity, ObjectKind};
+use crate::plan::ObjectsByIdentity;
+use crate::selection::ServedKind;
 
 /// Objects in one answer.
 const PAGE: u32 = 500;

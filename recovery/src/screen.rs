@@ -122,7 +122,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::recovery::plan::RecoveryStep;
+    use crate::plan::RecoveryStep;
 
     fn identity(kind: &str, name: &str) -> ObjectIdentity {
         ObjectIdentity::of(&json!({"apiVersion": "v1", "kind": kind, "metadata": {"namespace": "shop", "name": name}}))
