@@ -129,7 +129,7 @@ has "$work/lifeboat.default" \
   "kubernetes.io/metadata.name: lifeboat" "mountPath: /host/etc/kubernetes" "mountPath: /host/var/lib/etcd" \
   "mountPath: /host/var/lib/kubelet/config.yaml" "runAsNonRoot: true"
 lacks "$work/lifeboat.default" "privileged: true" "hostPID" "hostIPC" "add:$" "monitoring.coreos.com"
-[ "$(grep -c 'helm.sh/resource-policy: keep' "$work/lifeboat.default")" = 5 ] || die "not every CRD is kept on uninstall"
+[ "$(grep -c 'helm.sh/resource-policy: keep' "$work/lifeboat.default")" = 6 ] || die "not every CRD is kept on uninstall"
 # All that the agent sees of the host is read-only but its own state; the program and the tools are put there by the container
 # before it, which sees nothing else of the host.
 host_paths=$(grep -cE '^ +hostPath: \{' "$work/lifeboat.default")
@@ -169,6 +169,10 @@ has "$work/lifeboat.everything" \
 lacks "$work/lifeboat.everything" "initContainers:" "host-tools" "kubelet-config" "priorityClassName" "aggregate-to-view" "name: lifeboat-(agent|operator)$"
 lacks "$work/lifeboat.without-roles" "restore-approver"
 
+# Agents get tokens only of the accounts that are listed for recoveries.
+lacks "$work/lifeboat.default" "serviceaccounts/token"
+has "$work/lifeboat.everything" 'resourceNames: ["shop-recovery"]'
+
 # Two releases of one name share nothing but what they must.
 render other lifeboat > "$work/other"
 [ -z "$(cat <(names "$work/lifeboat.default") <(names "$work/other") | sort | uniq -d)" ] || die "releases in two namespaces clash"
@@ -182,7 +186,7 @@ has "$work/company" "kind: NetworkPolicy" "serviceAccountName: own-operator" "se
 lacks "$work/company" "^  name: own-operator" "kind: ServiceAccount, name: lifeboat-"
 objects=$(grep -c '^kind: ' "$work/company")
 for line in "    team: platform" "    note: x"; do
-  [ "$(grep -cxF -- "$line" "$work/company")" = $((objects - 5)) ] || die "not every object but the CRDs has the line $line"
+  [ "$(grep -cxF -- "$line" "$work/company")" = $((objects - 6)) ] || die "not every object but the CRDs has the line $line"
 done
 
 has "$work/lifeboat-backups.s3" "kind: EtcdBackupLocation" 'name: "on-premises"' "kind: EtcdBackupSchedule" 'name: "every-six-hours"' "environment: production"

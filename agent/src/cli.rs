@@ -54,6 +54,9 @@ pub enum LifeboatCommand {
     /// Restart the kubelet of the node that this pod is on; the operator makes such pods after a restore.
     #[command(hide = true)]
     RestartKubelet(RestartKubeletArguments),
+    /// Plan an EtcdRecovery, or carry it out; for the agent.
+    #[command(hide = true, name = crate::recover_objects::RECOVER_OBJECTS)]
+    RecoverObjects,
     /// Become another program that ends with its parent; for lifeboat itself.
     #[command(hide = true, name = lifeboat_master::host::child::WITH_PARENT)]
     WithParent {

@@ -9,6 +9,7 @@ mod install;
 mod kit;
 mod open_attached;
 mod open_command;
+mod recover_objects;
 mod restart_kubelet;
 mod restore_commands;
 
@@ -33,6 +34,7 @@ use crate::etcd_pod::settings::{SupervisorArguments, read_settings};
 use crate::etcd_pod::supervise::supervise;
 use crate::kit::run_kit;
 use crate::open_command::run_open;
+use crate::recover_objects::run_recover_objects;
 use crate::restart_kubelet::restart_kubelet;
 use crate::restore_commands::{RestoreCommand, run_restore_command};
 
@@ -77,6 +79,9 @@ fn main() -> ExitCode {
             let ran = restart_kubelet(&arguments, &mut std::io::stdout()).await;
             ran.map_err(|error| (1, error.to_string()))
         }),
+        LifeboatCommand::RecoverObjects => {
+            run_to_end(async |cancel| run_recover_objects(&cancel).await.map_err(|words| (1, words)))
+        }
         LifeboatCommand::WithParent { parent, line } => {
             let error = exec_program(parent, &line);
             let _ = writeln!(std::io::stderr(), "lifeboat: {line:?}: {error}");

@@ -30,6 +30,7 @@ schedules: {}
 #  every-six-hours:
 #    schedule: "0 */6 * * *"
 #    timeZone: Europe/Berlin
+#    rehearsal: {schedule: "30 3 * * 0"}     # needs agent.restore.enabled of the chart lifeboat
 #    template:
 #      spec:
 #        locationRef: {name: offsite}

@@ -170,6 +170,11 @@ agent:
   extraVolumes: []
   extraVolumeMounts: []
 
+# EtcdRecoveries, which take objects back out of a backup (docs/how-to/one-object.md). They need agent.restore.enabled.
+recovery:
+  # ServiceAccounts of this namespace that they may name. Agents may get tokens of these, and of no others.
+  serviceAccounts: []
+
 # All nodes that are no masters. Nothing runs there but what is switched on here.
 workers:
   # After a restore of all masters kubelets of workers hold revisions that are no more. With `restartKubelets: All` in an EtcdRestore the

@@ -57,9 +57,9 @@ names! {
         Reconciling,
         /// It needs your help to become Ready.
         Stalled,
-        /// The backup or restore succeeded.
+        /// The backup, restore or recovery succeeded.
         Complete,
-        /// The backup or restore failed for good.
+        /// The backup, restore or recovery failed for good.
         Failed,
         /// The archive was verified at the level asked for.
         Verified,
@@ -75,7 +75,9 @@ names! {
         WithinObjective,
         /// The schedule is suspended.
         Suspended,
-        /// The restore's plan can be read.
+        /// An API server served the backup that the schedule rehearsed last.
+        Rehearsed,
+        /// The plan can be read.
         PlanReady,
         /// The restore's plan was approved.
         Approved,
@@ -179,6 +181,10 @@ names! {
         Superseded,
         /// It is not known whether the decision was stored.
         InDoubt,
+        /// The backup could not be opened, or not all of it was served.
+        RehearsalFailed,
+        /// Some or all objects did not come back.
+        RecoveryFailed,
     }
 }
 

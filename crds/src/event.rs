@@ -21,7 +21,7 @@ names! {
         BackupImported,
         /// Somebody opened a backup for reading: every Secret in it.
         BackupOpened,
-        /// A restore's plan can be read.
+        /// A plan can be read.
         PlanReady,
         /// A restore was approved.
         RestoreApproved,
@@ -29,6 +29,10 @@ names! {
         RestoreStep,
         /// A restore succeeded.
         RestoreSucceeded,
+        /// A rehearsal succeeded.
+        RehearsalSucceeded,
+        /// A recovery succeeded.
+        RecoverySucceeded,
         /// A backup failed for good.
         BackupFailed,
         /// An attempt failed; another follows.
@@ -57,6 +61,10 @@ names! {
         RestoreRolledBack,
         /// After a restore, some kubelets of workers were not restarted.
         KubeletsNotRestarted,
+        /// A rehearsal failed.
+        RehearsalFailed,
+        /// A recovery failed.
+        RecoveryFailed,
     }
 }
 

@@ -1,10 +1,10 @@
-//! The five CRDs as they are applied, and their YAML.
+//! The CRDs as they are applied, and their YAML.
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{CustomResourceDefinition, JSONSchemaProps};
 use kube::CustomResourceExt;
 
 use crate::schema::mend_schema;
-use crate::{EtcdBackup, EtcdBackupLocation, EtcdBackupSchedule, EtcdMember, EtcdRestore};
+use crate::{EtcdBackup, EtcdBackupLocation, EtcdBackupSchedule, EtcdMember, EtcdRecovery, EtcdRestore};
 
 /// A schema that did not survive being mended; a defect of this crate.
 #[derive(Debug, thiserror::Error)]
@@ -29,10 +29,17 @@ pub enum GenerateError {
 
 /// Every CRD, by plural name.
 pub fn definitions() -> Result<Vec<CustomResourceDefinition>, GenerateError> {
-    [EtcdBackup::crd(), EtcdBackupLocation::crd(), EtcdBackupSchedule::crd(), EtcdMember::crd(), EtcdRestore::crd()]
-        .into_iter()
-        .map(mend)
-        .collect()
+    [
+        EtcdBackup::crd(),
+        EtcdBackupLocation::crd(),
+        EtcdBackupSchedule::crd(),
+        EtcdMember::crd(),
+        EtcdRecovery::crd(),
+        EtcdRestore::crd(),
+    ]
+    .into_iter()
+    .map(mend)
+    .collect()
 }
 
 fn mend(mut crd: CustomResourceDefinition) -> Result<CustomResourceDefinition, GenerateError> {

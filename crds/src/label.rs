@@ -7,6 +7,8 @@ pub const SCHEDULE: &str = "etcd.lifeboat.dev/schedule";
 pub const SCHEDULE_UID: &str = "etcd.lifeboat.dev/schedule-uid";
 /// Annotation on a backup made by a schedule: the slot it serves, RFC 3339.
 pub const SLOT: &str = "etcd.lifeboat.dev/slot";
+/// Annotation on a backup made by a schedule with rehearsals: a [`crate::rehearsal::RehearsalPreparation`].
+pub const REHEARSAL: &str = "etcd.lifeboat.dev/rehearsal";
 /// Annotation on a CustomResourceDefinition in an opened backup: its `spec.conversion` as it was.
 pub const CONVERSION: &str = "etcd.lifeboat.dev/conversion";
 /// Annotation on a schedule: any new value starts a run ("Backup now").

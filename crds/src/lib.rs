@@ -1,6 +1,6 @@
 //! The contract of Lifeboat: what users, the operator, the agents and the bucket agree on.
 //!
-//! The five kinds of `etcd.lifeboat.dev/v1alpha1` with their validation, the closed lists of condition types and
+//! The six kinds of `etcd.lifeboat.dev/v1alpha1` with their validation, the closed lists of condition types and
 //! reasons, labels and annotations, identifiers, and the documents that lie in the bucket. Types and pure functions
 //! over them only: no I/O, no client. The YAML of the CRDs is generated from here (`make gen`).
 #![warn(missing_docs)]
@@ -28,7 +28,9 @@ pub mod member;
 pub mod opening;
 pub mod order;
 pub mod quantity;
+pub mod recovery;
 pub mod reference;
+pub mod rehearsal;
 pub mod restore;
 pub mod schedule;
 mod schema;
@@ -42,6 +44,7 @@ pub use location::{EtcdBackupLocation, EtcdBackupLocationSpec, EtcdBackupLocatio
 pub use manifest::Manifest;
 pub use member::{EtcdMember, EtcdMemberStatus};
 pub use quantity::Quantity;
+pub use recovery::{EtcdRecovery, EtcdRecoverySpec, EtcdRecoveryStatus};
 pub use reference::ObjectName;
 pub use restore::{EtcdRestore, EtcdRestoreSpec, EtcdRestoreStatus};
 pub use schedule::{EtcdBackupSchedule, EtcdBackupScheduleSpec, EtcdBackupScheduleStatus};

@@ -138,6 +138,10 @@ pub struct ManifestSnapshot {
     /// not tell.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alarms: Option<Vec<ManifestAlarm>>,
+    /// Objects at `revision` by their directory in etcd, such as `secrets` or `example.org/toys`, as the member counted
+    /// them. Only backups of schedules with rehearsals have it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub object_counts: Option<std::collections::BTreeMap<String, i64>>,
 }
 
 /// An alarm in a snapshot.

@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::backup::EtcdBackupSpec;
 use crate::reference::ObjectName;
-use crate::{Condition, Time};
+use crate::rehearsal::{RehearsalResult, RehearsalSpec, RehearsalStatus};
+use crate::{Assignment, Condition, Execution, Time};
 
 /// When etcd is backed up, where to, and how many backups are kept.
 #[derive(CustomResource, KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -23,6 +24,7 @@ use crate::{Condition, Time};
     derive = "PartialEq",
     shortname = "etcdbs",
     category = "lifeboat",
+    selectable = ".status.assignment.nodeName",
     validation = Rule::new("self.metadata.name.size() <= 40")
         .message("choose a name of at most 40 characters: backups append a time to it")
         .reason(Reason::FieldValueInvalid),
@@ -82,6 +84,9 @@ pub struct EtcdBackupScheduleSpec {
     /// How many records of failed runs are kept.
     #[serde(default)]
     pub history: History,
+    /// Proves now and then that an API server can serve the newest backup. Needs the chart's agent.restore.enabled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rehearsal: Option<RehearsalSpec>,
     /// What each backup looks like.
     pub template: BackupTemplate,
 }
@@ -228,11 +233,13 @@ impl TemplateMetadata {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("default" = crate::schema::status_default()))]
+#[x_kube(validation = Rule::new(crate::work::EXECUTION_IS_ASSIGNED)
+    .message(crate::work::EXECUTION_IS_ASSIGNED_MESSAGE))]
 pub struct EtcdBackupScheduleStatus {
     /// Generation the operator last saw; -1 before the first time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// Ready, LastBackupSucceeded, WithinObjective, Suspended.
+    /// Ready, LastBackupSucceeded, WithinObjective, Suspended, Rehearsed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
@@ -280,6 +287,15 @@ pub struct EtcdBackupScheduleStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub active: Vec<ObjectName>,
+    /// What is known of rehearsals.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rehearsal: Option<RehearsalStatus>,
+    /// The agent asked to rehearse.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub assignment: Option<Assignment>,
+    /// What that agent says.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub execution: Option<Execution<RehearsalResult>>,
 }
 
 /// Slots of a schedule that passed without a run: missed, or left out.

@@ -23,10 +23,14 @@ pub enum Task {
     Probe,
     /// List the manifests of a location.
     Catalog,
-    /// Contribute to the plan of a restore.
+    /// Contribute to the plan of a restore, or plan a recovery.
     Plan,
     /// Write the order of a restore.
     Order,
+    /// Open a backup and list everything in it.
+    Rehearse,
+    /// Carry out the plan of a recovery.
+    Recover,
 }
 
 /// Written by the operator: who is to do what. `attempt` fences agents that come late.

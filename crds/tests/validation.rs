@@ -321,7 +321,7 @@ fn names_columns_and_selectable_fields_are_those_of_the_design() {
     assert_eq!(columns("EtcdMember", false), ["Member", "Leader", "Version", "DB Size", "Revision", "Ready", "Age"]);
     let names: Vec<_> =
         definitions().unwrap().into_iter().map(|crd| crd.spec.names.short_names.unwrap().concat()).collect();
-    assert_eq!(names, ["etcdb", "etcdbl", "etcdbs", "etcdm", "etcdr"]);
+    assert_eq!(names, ["etcdb", "etcdbl", "etcdbs", "etcdm", "etcdrec", "etcdr"]);
     for crd in definitions().unwrap() {
         assert_eq!(
             crd.spec.names.categories,

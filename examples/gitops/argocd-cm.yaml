@@ -37,6 +37,7 @@ data:
   resource.customizations.health.etcd.lifeboat.dev_EtcdBackupLocation: *health
   resource.customizations.health.etcd.lifeboat.dev_EtcdBackupSchedule: *health
   resource.customizations.health.etcd.lifeboat.dev_EtcdMember: *health
+  resource.customizations.health.etcd.lifeboat.dev_EtcdRecovery: *health
   resource.customizations.health.etcd.lifeboat.dev_EtcdRestore: *health
   resource.customizations.actions.etcd.lifeboat.dev_EtcdBackupSchedule: |
     discovery.lua: |

@@ -27,7 +27,7 @@ use crate::readiness::{OperatorReadiness, WriteKind};
 use crate::stores::WatchedObject;
 use lifeboat_process::api_error::{describe_api_error, is_admission};
 
-/// The one kind that is written here and is not among the five.
+/// The one kind that is written here and is not Lifeboat's own.
 const POD: &str = "Pod";
 
 /// Why a reconcile failed. Losing a race is no failure, see [`WriteOutcome`].

@@ -49,7 +49,7 @@ impl Controller for BackupController {
                 woken
             }
             ResourceKind::Member => unfinished(stores, |_| true),
-            ResourceKind::Restore => Vec::new(),
+            ResourceKind::Restore | ResourceKind::Recovery => Vec::new(),
         }
     }
 

@@ -40,7 +40,7 @@ mod tests {
         let metrics = Arc::new(OperatorMetrics::new(ObjectCaches::new("lifeboat").0, LeadershipGate::fixed(true)));
         let health = OperatorHealth { readiness: Arc::clone(&readiness), metrics };
         assert!(health.waits_for().iter().any(|line| line.contains("EtcdBackupSchedule:")));
-        for kind in ResourceKind::ALL {
+        for kind in ResourceKind::REQUIRED {
             readiness.note(*kind, CacheState::Synced);
         }
         assert_eq!(health.waits_for(), Vec::<String>::new());

@@ -1,12 +1,14 @@
-//! The five kinds, and what of an object wakes which controller. No I/O.
+//! Lifeboat's kinds, and what of an object wakes which controller. No I/O.
 
 use std::fmt;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use kube::{Resource, ResourceExt};
-use lifeboat_crds::{EtcdBackup, EtcdBackupLocation, EtcdBackupSchedule, EtcdMember, EtcdRestore, Execution, label};
+use lifeboat_crds::{
+    EtcdBackup, EtcdBackupLocation, EtcdBackupSchedule, EtcdMember, EtcdRecovery, EtcdRestore, Execution, label,
+};
 
-/// One of the five kinds.
+/// One of Lifeboat's kinds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ResourceKind {
     /// EtcdBackupLocation.
@@ -19,10 +21,13 @@ pub enum ResourceKind {
     Restore,
     /// EtcdMember.
     Member,
+    /// EtcdRecovery.
+    Recovery,
 }
 
 impl ResourceKind {
-    pub const ALL: &'static [Self] = &[Self::Location, Self::Schedule, Self::Backup, Self::Restore, Self::Member];
+    /// Those without which the operator does nothing. Older CRDs have no EtcdRecovery, and backups must go on there.
+    pub const REQUIRED: &'static [Self] = &[Self::Location, Self::Schedule, Self::Backup, Self::Restore, Self::Member];
 
     /// The kind's name in the API.
     pub const fn as_str(self) -> &'static str {
@@ -32,6 +37,7 @@ impl ResourceKind {
             Self::Backup => "EtcdBackup",
             Self::Restore => "EtcdRestore",
             Self::Member => "EtcdMember",
+            Self::Recovery => "EtcdRecovery",
         }
     }
 
@@ -43,6 +49,7 @@ impl ResourceKind {
             Self::Backup => "etcdbackups",
             Self::Restore => "etcdrestores",
             Self::Member => "etcdmembers",
+            Self::Recovery => "etcdrecoveries",
         }
     }
 }
@@ -177,7 +184,7 @@ impl WatchedResource for EtcdBackupSchedule {
     }
 
     fn sign_of_life(&self) -> Option<ValueFingerprint> {
-        None
+        self.status.as_ref().map(|status| fingerprint(&(&status.assignment, &status.execution)))
     }
 
     fn is_heartbeat_after(&self, _: &Self) -> bool {
@@ -215,6 +222,22 @@ impl WatchedResource for EtcdRestore {
 
     fn is_heartbeat_after(&self, before: &Self) -> bool {
         without_agents(self) == without_agents(before)
+    }
+}
+
+impl WatchedResource for EtcdRecovery {
+    const KIND: ResourceKind = ResourceKind::Recovery;
+
+    fn location(&self) -> Option<&str> {
+        None
+    }
+
+    fn sign_of_life(&self) -> Option<ValueFingerprint> {
+        self.status.as_ref().map(|status| fingerprint(&(&status.assignment, &status.execution)))
+    }
+
+    fn is_heartbeat_after(&self, _: &Self) -> bool {
+        false
     }
 }
 

@@ -30,6 +30,7 @@ mod node_leases;
 mod object_metrics;
 mod observe;
 mod readiness;
+mod recoveries;
 mod restores;
 pub mod run;
 #[cfg(test)]

@@ -32,7 +32,7 @@ impl Controller for LocationController {
             ResourceKind::Location => vec![name.clone()],
             ResourceKind::Backup => location.iter().cloned().collect(),
             ResourceKind::Member => stores.locations.state().iter().map(|location| location.name_any()).collect(),
-            ResourceKind::Schedule | ResourceKind::Restore => Vec::new(),
+            ResourceKind::Schedule | ResourceKind::Restore | ResourceKind::Recovery => Vec::new(),
         }
     }
 

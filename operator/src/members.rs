@@ -39,9 +39,11 @@ impl Controller for MemberController {
     fn wakes(touched: &ChangedObject, _: &ObjectCaches) -> Vec<String> {
         match touched.kind {
             ResourceKind::Member => vec![touched.name.clone()],
-            ResourceKind::Location | ResourceKind::Schedule | ResourceKind::Backup | ResourceKind::Restore => {
-                Vec::new()
-            }
+            ResourceKind::Location
+            | ResourceKind::Schedule
+            | ResourceKind::Backup
+            | ResourceKind::Restore
+            | ResourceKind::Recovery => Vec::new(),
         }
     }
 

@@ -59,7 +59,7 @@ pub fn object_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
 }
 
 fn schedule_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
-    let table: [(&'static str, &'static str, ScheduleValue); 12] = [
+    let table: [(&'static str, &'static str, ScheduleValue); 14] = [
         (
             "schedule_last_success_timestamp_seconds",
             "Completion of the newest good backup of the schedule",
@@ -89,6 +89,12 @@ fn schedule_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
         }),
         ("schedule_ready", "Whether the schedule can be followed (1) or not (0); absent while unknown", |_, status| {
             truth(&status.conditions, ConditionType::Ready)
+        }),
+        ("schedule_rehearsed", "Whether the last rehearsal succeeded (1) or not (0); absent before it", |_, status| {
+            truth(&status.conditions, ConditionType::Rehearsed)
+        }),
+        ("schedule_last_rehearsal_success_timestamp_seconds", "End of the last good rehearsal", |_, status| {
+            status.rehearsal.as_ref()?.last_success_time.as_ref().map(seconds)
         }),
         ("schedule_suspended", "Whether the schedule is suspended", |schedule, _| {
             Some(f64::from(u8::from(schedule.spec.suspend)))
@@ -331,6 +337,7 @@ fn malformed_rows(stores: &ObjectCaches) -> LabelledValues {
         row(ResourceKind::Schedule, stores.schedules.len(), readable(&stores.schedules).len()),
         row(ResourceKind::Backup, stores.backups.len(), readable(&stores.backups).len()),
         row(ResourceKind::Restore, stores.restores.len(), readable(&stores.restores).len()),
+        row(ResourceKind::Recovery, stores.recoveries.len(), readable(&stores.recoveries).len()),
         row(ResourceKind::Member, stores.members.len(), readable(&stores.members).len()),
     ]
 }

@@ -9,11 +9,12 @@ use kube::runtime::reflector::ObjectRef;
 use kube::{Resource, ResourceExt};
 use lifeboat_crds::member::LastRestore;
 use lifeboat_crds::{
-    ConditionType, EtcdBackup, EtcdBackupLocation, EtcdBackupSchedule, EtcdMember, EtcdRestore, label,
+    ConditionType, EtcdBackup, EtcdBackupLocation, EtcdBackupSchedule, EtcdMember, EtcdRecovery, EtcdRestore, label,
 };
 use lifeboat_decisions::backup::{ArchiveObservation, ObservedBackup};
 use lifeboat_decisions::location::ObservedLocation;
 use lifeboat_decisions::member::ObservedMember;
+use lifeboat_decisions::recovery::ObservedRecovery;
 use lifeboat_decisions::restore::recreation::{RestoreRecreation, decide_recreation};
 use lifeboat_decisions::restore::{ObservedRestore, has_ended, is_candidate, pinned_backup};
 use lifeboat_decisions::retention::{ObservedRetention, is_covered, last_restore, past_restores};
@@ -23,7 +24,7 @@ use lifeboat_decisions::{LocationView, TrackedAgent};
 use crate::assignments::{NodeUsage, RecentAssignments};
 use crate::kind::WatchedResource;
 use crate::liveness::LivenessTracker;
-use crate::stores::{ObjectCaches, WatchedObject, readable};
+use crate::stores::{ObjectCaches, WatchedObject, find_object, readable};
 
 /// Every backup in the cache that has to do with a schedule, for [`observe_schedule`]: its own, and those whose names
 /// its runs could want.
@@ -45,6 +46,8 @@ pub fn observe_schedule<'o>(
     schedule: &EtcdBackupSchedule,
     around: &'o [Arc<WatchedObject<EtcdBackup>>],
     stores: &ObjectCaches,
+    liveness: &LivenessTracker,
+    now: Instant,
 ) -> ObservedSchedule<'o> {
     let name = schedule.name_any();
     let mut backups = Vec::new();
@@ -66,6 +69,8 @@ pub fn observe_schedule<'o>(
         last_rewind: last_rewind(stores),
         last_heard: last_heard(stores),
         refusal: None,
+        members: seen_members(stores, liveness, now),
+        execution_unchanged_for: unchanged_for(schedule, liveness, now),
     }
 }
 
@@ -140,6 +145,21 @@ pub fn observe_restore<'o>(
         leases: None,
         may_restart_workers: false,
         turn: None,
+    }
+}
+
+/// What is known around a recovery.
+pub fn observe_recovery(
+    recovery: &EtcdRecovery,
+    stores: &ObjectCaches,
+    liveness: &LivenessTracker,
+    now: Instant,
+) -> ObservedRecovery {
+    ObservedRecovery {
+        recovery: recovery.clone(),
+        backup: find_object(&stores.backups, &stores.namespace, &recovery.spec.backup_ref.name),
+        members: seen_members(stores, liveness, now),
+        execution_unchanged_for: unchanged_for(recovery, liveness, now),
     }
 }
 
@@ -355,7 +375,7 @@ mod tests {
         let stores = stores("Forbid");
         let nightly = stores.schedule("nightly").unwrap();
         let around = backups_for_schedule(&nightly, &stores);
-        let observed = observe_schedule(&nightly, &around, &stores);
+        let observed = observe_schedule(&nightly, &around, &stores, &LivenessTracker::default(), Instant::now());
         let mut own: Vec<_> = observed.backups.iter().map(|backup| backup.name_any()).collect();
         own.sort();
         assert_eq!(own, ["one", "one-copy", "two"]);

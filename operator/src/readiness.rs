@@ -52,7 +52,7 @@ pub struct OperatorReadiness {
 
 impl Default for OperatorReadiness {
     fn default() -> Self {
-        let caches = ResourceKind::ALL.iter().map(|kind| (*kind, CacheState::Connecting)).collect();
+        let caches = ResourceKind::REQUIRED.iter().map(|kind| (*kind, CacheState::Connecting)).collect();
         Self { caches: Mutex::new(caches), refusals: Mutex::default() }
     }
 }
@@ -93,6 +93,7 @@ impl OperatorReadiness {
     fn caches_waited_for(&self) -> Vec<String> {
         lock(&self.caches)
             .iter()
+            .filter(|(kind, _)| ResourceKind::REQUIRED.contains(kind))
             .filter_map(|(kind, state)| match state {
                 CacheState::Synced => None,
                 CacheState::Connecting => Some(format!("{kind}: waiting for the API server to list it")),
@@ -118,8 +119,8 @@ mod tests {
     #[test]
     fn every_cache_is_waited_for_until_it_is_synced() {
         let readiness = OperatorReadiness::default();
-        assert_eq!(readiness.waits_for().len(), ResourceKind::ALL.len());
-        for kind in ResourceKind::ALL {
+        assert_eq!(readiness.waits_for().len(), ResourceKind::REQUIRED.len());
+        for kind in ResourceKind::REQUIRED {
             readiness.note(*kind, CacheState::Synced);
         }
         assert_eq!(readiness.waits_for(), Vec::<String>::new());
@@ -144,7 +145,7 @@ mod tests {
     #[test]
     fn a_write_that_is_refused_makes_it_unready_until_one_of_its_kind_is_taken() {
         let readiness = OperatorReadiness::default();
-        ResourceKind::ALL.iter().for_each(|kind| assert!(readiness.note(*kind, CacheState::Synced)));
+        ResourceKind::REQUIRED.iter().for_each(|kind| assert!(readiness.note(*kind, CacheState::Synced)));
         readiness.refused(WriteKind::Backup, "webhook x denied it");
         readiness.admitted(WriteKind::Status);
         assert_eq!(readiness.waits_for(), ["new objects are refused, so no backup is made: webhook x denied it"]);

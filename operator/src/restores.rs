@@ -44,7 +44,7 @@ impl Controller for RestoreController {
             ResourceKind::Backup | ResourceKind::Location => named(stores, |restore| !has_ended(restore)),
             // How one ended is told by one master after the other.
             ResourceKind::Member => named(stores, |_| true),
-            ResourceKind::Schedule => Vec::new(),
+            ResourceKind::Schedule | ResourceKind::Recovery => Vec::new(),
         }
     }
 

@@ -29,6 +29,7 @@ use crate::locations::LocationController;
 use crate::members::MemberController;
 use crate::metrics::OperatorMetrics;
 use crate::readiness::OperatorReadiness;
+use crate::recoveries::RecoveryController;
 use crate::restores::RestoreController;
 use crate::schedules::{ScheduleController, tell_leaderless};
 use crate::stores::{ObjectCaches, WatchObservers};
@@ -140,5 +141,6 @@ fn start_controllers(context: &Arc<ControllerContext>, drain: &CancellationToken
     controllers.spawn(run_controller::<ScheduleController>(context.clone(), drain.clone()));
     controllers.spawn(run_controller::<BackupController>(context.clone(), drain.clone()));
     controllers.spawn(run_controller::<RestoreController>(context.clone(), drain.clone()));
+    controllers.spawn(run_controller::<RecoveryController>(context.clone(), drain.clone()));
     controllers
 }

@@ -98,7 +98,7 @@ fn ten_thousand_records_hold_nobody_up() {
     let hourly = stores.schedule("hourly").unwrap();
     let decided = timed("deciding upon the schedule", || {
         let around = backups_for_schedule(&hourly, &stores);
-        decide_schedule(&observe_schedule(&hourly, &around, &stores), at(RECORDS))
+        decide_schedule(&observe_schedule(&hourly, &around, &stores, &Default::default(), Instant::now()), at(RECORDS))
     });
     assert_eq!(decided.status.retained.unwrap().count, RECORDS);
     assert_eq!(decided.status.last_success_time.unwrap().0, at(RECORDS - 1) + SignedDuration::from_secs(9));

@@ -2,11 +2,11 @@
 //! archives that the policy lets go.
 
 use std::collections::{BTreeSet, HashMap};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use kube::runtime::reflector::Store;
 use kube::{Client, ResourceExt};
-use lifeboat_crds::{EtcdBackup, EtcdBackupSchedule, EtcdBackupStatus, label};
+use lifeboat_crds::{EtcdBackup, EtcdBackupSchedule, EtcdBackupScheduleStatus, EtcdBackupStatus, label};
 use lifeboat_decisions::retention::{ExpiryUpdate, decide_retention};
 use lifeboat_decisions::schedule::{ScheduleDecision, decide_schedule, show_leaderless};
 
@@ -42,13 +42,13 @@ impl Controller for ScheduleController {
             ResourceKind::Restore if *is_heartbeat => Vec::new(),
             // What one plans with stays.
             ResourceKind::Restore => stores.schedules.state().iter().map(|schedule| schedule.name_any()).collect(),
-            ResourceKind::Member => Vec::new(),
+            ResourceKind::Member | ResourceKind::Recovery => Vec::new(),
         }
     }
 
     async fn reconcile(context: &ControllerContext, schedule: &EtcdBackupSchedule) -> Result<Requeue, ReconcileError> {
         let around = backups_for_schedule(schedule, &context.stores);
-        let mut observed = observe_schedule(schedule, &around, &context.stores);
+        let mut observed = observe_schedule(schedule, &around, &context.stores, &context.liveness, Instant::now());
         let mut decision = decide_schedule(&observed, now());
         // Runs first: a slot whose run could not be made must not be noted as served.
         if let Err(error) = create_runs(context, schedule, &decision.create).await {
@@ -58,7 +58,7 @@ impl Controller for ScheduleController {
             decision = decide_schedule(&observed, now());
         }
         let ScheduleDecision { create: _, delete, status, events, run_now, requeue_after } = decision;
-        let current = schedule.status.clone().unwrap_or_default();
+        let current = own_status(schedule);
         let written = context.writer.apply_status(schedule, &current, &status, WritePrecondition::Version).await?;
         if written == WriteOutcome::Applied {
             context.events.publish(schedule, "Schedule", &events);
@@ -80,13 +80,18 @@ impl Controller for ScheduleController {
 pub async fn tell_leaderless(client: &Client, stores: &ObjectCaches, words: &str) {
     let writer = ObjectWriter::new(client.clone(), &stores.namespace, LeadershipGate::leaderless());
     for schedule in readable(&stores.schedules).iter().filter_map(|guarded| guarded.0.as_ref().ok()) {
-        let current = schedule.status.clone().unwrap_or_default();
+        let current = own_status(schedule);
         let status = show_leaderless(schedule, words, now());
         if let Err(error) = writer.apply_status(schedule, &current, &status, WritePrecondition::Version).await {
             tracing::debug!(%error, "nor can that be said");
             return;
         }
     }
+}
+
+/// The operator's part of the status, as cached.
+fn own_status(schedule: &EtcdBackupSchedule) -> EtcdBackupScheduleStatus {
+    EtcdBackupScheduleStatus { execution: None, ..schedule.status.clone().unwrap_or_default() }
 }
 
 async fn create_runs(

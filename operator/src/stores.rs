@@ -18,7 +18,9 @@ use kube::runtime::reflector::store::Writer;
 use kube::runtime::reflector::{ObjectRef, Store, store};
 use kube::runtime::watcher::{self, Event, watcher};
 use kube::{Client, Resource, ResourceExt};
-use lifeboat_crds::{EtcdBackup, EtcdBackupLocation, EtcdBackupSchedule, EtcdMember, EtcdRestore, NodeName};
+use lifeboat_crds::{
+    EtcdBackup, EtcdBackupLocation, EtcdBackupSchedule, EtcdMember, EtcdRecovery, EtcdRestore, NodeName,
+};
 use serde::de::DeserializeOwned;
 use tokio::sync::broadcast;
 use tokio::task::JoinSet;
@@ -42,7 +44,7 @@ const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 /// An object as watched: readable, or not.
 pub type WatchedObject<K> = DeserializeGuard<K>;
 
-/// The caches of the five kinds.
+/// The caches of all kinds.
 #[derive(Clone)]
 pub struct ObjectCaches {
     pub namespace: String,
@@ -51,6 +53,7 @@ pub struct ObjectCaches {
     pub backups: Store<WatchedObject<EtcdBackup>>,
     pub restores: Store<WatchedObject<EtcdRestore>>,
     pub members: Store<WatchedObject<EtcdMember>>,
+    pub recoveries: Store<WatchedObject<EtcdRecovery>>,
     touched: broadcast::Sender<ChangeNotice>,
     index: BackupIndex,
 }
@@ -62,6 +65,7 @@ pub struct CacheWriters {
     backups: Writer<WatchedObject<EtcdBackup>>,
     restores: Writer<WatchedObject<EtcdRestore>>,
     members: Writer<WatchedObject<EtcdMember>>,
+    recoveries: Writer<WatchedObject<EtcdRecovery>>,
 }
 
 impl ObjectCaches {
@@ -72,15 +76,17 @@ impl ObjectCaches {
         let (backups, backup_writer) = store();
         let (restores, restore_writer) = store();
         let (members, member_writer) = store();
+        let (recoveries, recovery_writer) = store();
         let (touched, _) = broadcast::channel(TOUCHED_CAPACITY);
         let (namespace, index) = (namespace.to_owned(), BackupIndex::default());
-        let stores = Self { namespace, locations, schedules, backups, restores, members, touched, index };
+        let stores = Self { namespace, locations, schedules, backups, restores, members, recoveries, touched, index };
         let writers = CacheWriters {
             locations: location_writer,
             schedules: schedule_writer,
             backups: backup_writer,
             restores: restore_writer,
             members: member_writer,
+            recoveries: recovery_writer,
         };
         (stores, writers)
     }
@@ -90,7 +96,7 @@ impl ObjectCaches {
         self.touched.subscribe()
     }
 
-    /// Waits until every cache was filled once.
+    /// Waits until the cache of every required kind was filled once.
     pub async fn wait_until_synced(&self) {
         // The error means that the watch was given up, which happens only when the process ends.
         let _ = tokio::join!(
@@ -192,15 +198,16 @@ pub struct WatchObservers {
 }
 
 impl CacheWriters {
-    /// Watches the five kinds until the tasks are aborted.
+    /// Watches all kinds until the tasks are aborted.
     pub fn watch(self, client: &Client, stores: &ObjectCaches, observers: &WatchObservers) -> JoinSet<()> {
-        let Self { locations, schedules, backups, restores, members } = self;
+        let Self { locations, schedules, backups, restores, members, recoveries } = self;
         let mut tasks = JoinSet::new();
         tasks.spawn(run_watch(client.clone(), stores.clone(), locations, observers.clone()));
         tasks.spawn(run_watch(client.clone(), stores.clone(), schedules, observers.clone()));
         tasks.spawn(run_watch(client.clone(), stores.clone(), backups, observers.clone()));
         tasks.spawn(run_watch(client.clone(), stores.clone(), restores, observers.clone()));
         tasks.spawn(run_watch(client.clone(), stores.clone(), members, observers.clone()));
+        tasks.spawn(run_watch(client.clone(), stores.clone(), recoveries, observers.clone()));
         tasks
     }
 

@@ -35,14 +35,7 @@ pub enum ConnectionError {
 
 /// A client, and the namespace it is at home in. Speaks to nobody yet.
 pub async fn connect(kubeconfig: Option<&Path>, program: &str) -> Result<(Client, String), ConnectionError> {
-    let mut config = match kubeconfig {
-        Some(path) => {
-            let failed = |source| ConnectionError::Kubeconfig { path: path.to_owned(), source };
-            let kubeconfig = Kubeconfig::read_from(path).map_err(failed)?;
-            Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await.map_err(failed)?
-        }
-        None => Config::infer().await?,
-    };
+    let mut config = read_config(kubeconfig).await?;
     // HTTPS_PROXY is for the way to stores; the client takes it for that to the API server too, and cannot go it.
     config.proxy_url = None;
     config.connect_timeout = Some(CONNECT_TIMEOUT);
@@ -53,6 +46,18 @@ pub async fn connect(kubeconfig: Option<&Path>, program: &str) -> Result<(Client
     let namespace = config.default_namespace.clone();
     let client = Client::try_from(config).map_err(|error| ConnectionError::Client(Box::new(error)))?;
     Ok((client, namespace))
+}
+
+/// Where the API server is, and who this process is there.
+pub async fn read_config(kubeconfig: Option<&Path>) -> Result<Config, ConnectionError> {
+    Ok(match kubeconfig {
+        Some(path) => {
+            let failed = |source| ConnectionError::Kubeconfig { path: path.to_owned(), source };
+            let kubeconfig = Kubeconfig::read_from(path).map_err(failed)?;
+            Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await.map_err(failed)?
+        }
+        None => Config::infer().await?,
+    })
 }
 
 fn user_agent(program: &str) -> Option<(HeaderName, HeaderValue)> {

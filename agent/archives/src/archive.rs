@@ -8,6 +8,7 @@
 pub mod encode;
 pub mod encryption;
 pub mod part_size;
+pub mod plain_copy;
 pub mod progress;
 pub mod read;
 pub mod scratch;

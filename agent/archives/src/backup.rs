@@ -13,6 +13,7 @@ mod members;
 mod opener;
 mod proof;
 mod publisher;
+mod rehearsal;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -23,6 +24,7 @@ use lifeboat_crds::backup::{ArchiveFacts, EtcdBackupSpec, VerificationLevel};
 use lifeboat_crds::location::{AccessMode, EtcdBackupLocationSpec};
 use lifeboat_crds::manifest::{Manifest, ManifestObject};
 use lifeboat_crds::member::{Agreement, Divergence};
+use lifeboat_crds::rehearsal::RehearsalPreparation;
 use lifeboat_crds::{BackupId, NodeName, Time};
 use lifeboat_etcd::client::{EtcdEndpoint, MemberClient};
 use lifeboat_etcd::snapshot::{SnapshotLimits, SnapshotRequest};
@@ -49,6 +51,7 @@ use self::members::ComparisonRequest;
 pub use self::opener::{BackupLocationOpener, OpenedLocation};
 use self::proof::{BackupProof, UnpublishedArchive, prove_content, prove_members};
 use self::publisher::{BackupPublisher, WritableLocation};
+use self::rehearsal::fetch_object_counts;
 use crate::archive::encode::PackingOptions;
 use crate::archive::encryption::{AgeRecipients, parse_recipients};
 use crate::archive::progress::{TaskProgress, TaskStage};
@@ -101,6 +104,8 @@ pub struct BackupAttempt {
     pub object: ManifestObject,
     /// Highest revision this host ever saw.
     pub highest_revision_seen: Option<i64>,
+    /// What it does for a later rehearsal.
+    pub rehearsal: Option<RehearsalPreparation>,
 }
 
 impl BackupRunner {
@@ -220,7 +225,11 @@ impl BackupRunner {
         let reading = self.reading.as_ref();
         let archive = UnpublishedArchive { store: store.as_ref(), key, manifest: &unproven, progress, reading };
         let proof = Box::pin(self.prove(&archive, &source, proof.clone(), hash_kv, bounds)).await?;
-        Ok(build_manifest(&ManifestInput { proof: &proof, now: Timestamp::now(), ..made }))
+        let mut manifest = build_manifest(&ManifestInput { proof: &proof, now: Timestamp::now(), ..made });
+        if let Some(revision) = order.rehearsal.and(manifest.snapshot.revision) {
+            manifest.snapshot.object_counts = Box::pin(fetch_object_counts(&source, revision, bounds)).await;
+        }
+        Ok(manifest)
     }
 
     fn plan_transfer(
@@ -238,7 +247,11 @@ impl BackupRunner {
             database: source.database.clone(),
             level: snapshot_level(spec.verification),
             wants_hash_kv: spec.verification == VerificationLevel::Members,
-            packing: PackingOptions { zstd_level: spec.compression.zstd_level, recipients },
+            packing: PackingOptions {
+                zstd_level: spec.compression.zstd_level,
+                recipients,
+                plain_copy: self.plain_copy_target(order),
+            },
             turn,
             spool_directory: self.spool_dir.join(format!("{}-{}", order.backup_id, order.attempt)),
             spool_reserve_percent: RESERVE_PERCENT,
@@ -357,6 +370,7 @@ impl BackupRunner {
         if let Some(words) = disused_etcd_message(&client, &discovery).await {
             return Err(BackupError::Disused(words));
         }
+        let registry = discovery.registry();
         let (host, name, told) = (self.host.clone(), discovery.name.clone(), status.clone());
         let (fingerprints, database) = on_thread("taking fingerprints", move || {
             (read_fingerprints(&host.root, &discovery.api_server), find_database(&host, &discovery, &told))
@@ -365,7 +379,7 @@ impl BackupRunner {
         for words in &fingerprints.unreadable {
             tracing::warn!(words, "the manifest will lack a fingerprint");
         }
-        Ok(BackupSourceConnection { endpoint, client, database, status, name, fingerprints })
+        Ok(BackupSourceConnection { endpoint, client, database, status, name, registry, fingerprints })
     }
 }
 
@@ -395,6 +409,8 @@ struct BackupSourceConnection {
     database: Option<PathBuf>,
     status: lifeboat_etcd::status::MemberStatus,
     name: Option<String>,
+    /// The API server's `--etcd-prefix`.
+    registry: String,
     fingerprints: lifeboat_master::host::fingerprint::ConfigFingerprints,
 }
 

@@ -8,6 +8,7 @@ pub mod api_servers;
 pub mod client;
 pub mod error;
 pub mod hash_kv;
+pub mod object_counts;
 pub mod peer;
 pub mod quota;
 mod raw;

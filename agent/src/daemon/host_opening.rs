@@ -15,6 +15,8 @@ use lifeboat_master::node::NodeArguments;
 use lifeboat_open::memory::{available_memory, needed_memory};
 use lifeboat_restore::cluster::locations::cached_location_path;
 use lifeboat_restore::objects::unreachable::UnreachableLocations;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::time::{sleep, timeout};
@@ -51,15 +53,50 @@ impl HostOpening {
         seconds: u64,
         identity: Option<&str>,
     ) -> Result<OpeningProgram, String> {
-        let failed = |error: io::Error| format!("`lifeboat backup open` cannot be started on {}: {error}", self.node);
+        let id: Option<BackupId> = backup.status.as_ref().and_then(|status| status.backup_id.as_ref()?.parse().ok());
+        let id = id.ok_or_else(|| format!("{} has no archive", backup.name_any()))?;
         let location = self.find_location(&backup.spec.location_ref.name).await?;
-        let mut command = Command::from(self.command(backup, &location, seconds)?);
+        let mut command = self.open_command(backup, seconds)?;
+        command.args([id.as_str(), "--cluster", &self.cluster_uid, "--location"]).arg(location);
+        self.spawn(command, &identity).await
+    }
+
+    /// The same on the backup's snapshot in a file below the state directory.
+    pub async fn start_on_file(
+        &self,
+        backup: &EtcdBackup,
+        snapshot: &Path,
+        seconds: u64,
+    ) -> Result<OpeningProgram, String> {
+        let mut command = self.open_command(backup, seconds)?;
+        command.arg("--file").arg(snapshot);
+        self.spawn(command, &None::<&str>).await
+    }
+
+    /// Has another command of the program work on an opened backup, and answer one line of JSON with another.
+    pub async fn ask<T: DeserializeOwned>(
+        &self,
+        backup: &EtcdBackup,
+        subcommand: &str,
+        request: &(impl Serialize + Sync),
+    ) -> Result<T, String> {
+        let mut command = self.command(backup)?;
+        command.arg(subcommand);
+        let mut program = self.spawn(command, request).await?;
+        let line = program.answers.next_line().await.ok().flatten().unwrap_or_default();
+        program.end().await?;
+        serde_json::from_str(&line).map_err(|error| format!("the answer of `lifeboat {subcommand}`: {error}"))
+    }
+
+    /// Secrets go in by standard input, where no other process sees them.
+    async fn spawn(&self, mut command: Command, input: &(impl Serialize + Sync)) -> Result<OpeningProgram, String> {
+        let failed = |error: io::Error| format!("`lifeboat` cannot be started on {}: {error}", self.node);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
         let mut child = command.spawn().map_err(failed)?;
         let gone = || failed(io::ErrorKind::BrokenPipe.into());
         let (mut stdin, stdout) = (child.stdin.take().ok_or_else(gone)?, child.stdout.take().ok_or_else(gone)?);
-        let identity = serde_json::to_string(&identity).map_err(|error| error.to_string())? + "\n";
-        stdin.write_all(identity.as_bytes()).await.map_err(failed)?;
+        let line = serde_json::to_string(input).map_err(|error| error.to_string())? + "\n";
+        stdin.write_all(line.as_bytes()).await.map_err(failed)?;
         Ok(OpeningProgram { child, stdin, answers: BufReader::new(stdout).lines() })
     }
 
@@ -84,20 +121,21 @@ impl HostOpening {
         Ok(file)
     }
 
-    fn command(&self, backup: &EtcdBackup, location: &Path, seconds: u64) -> Result<std::process::Command, String> {
-        let status = backup.status.clone().unwrap_or_default();
-        let name = backup.name_any();
-        let id: Option<BackupId> = status.backup_id.and_then(|id| id.parse().ok());
-        let id = id.ok_or_else(|| format!("{name} has no archive"))?;
-        let size = status.size_bytes.and_then(|size| u64::try_from(size).ok()).unwrap_or(0);
+    fn open_command(&self, backup: &EtcdBackup, seconds: u64) -> Result<Command, String> {
+        let mut command = self.command(backup)?;
+        command.args(["backup", "open", "--attached", "--close-after", &seconds.to_string()]);
+        Ok(command)
+    }
+
+    /// The program on the host, with memory for a backup of this size.
+    fn command(&self, backup: &EtcdBackup) -> Result<Command, String> {
+        let size = backup.status.as_ref().and_then(|status| u64::try_from(status.size_bytes?).ok()).unwrap_or(0);
         let program = match self.host.host_program() {
             Some(program) => program.to_owned(),
             None => std::env::current_exe().map_err(|error| error.to_string())?,
         };
         let memory = needed_memory(size).saturating_mul(2).min(available_memory().unwrap_or(u64::MAX));
-        let mut command = self.limited(&program, memory);
-        command.args(["backup", "open", id.as_str(), "--attached", "--cluster", &self.cluster_uid]);
-        command.arg("--location").arg(location).arg("--close-after").arg(seconds.to_string());
+        let mut command = Command::from(self.limited(&program, memory));
         command.envs(self.host.on_host().environment()).env("PATH", PATH);
         Ok(command)
     }

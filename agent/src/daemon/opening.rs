@@ -49,6 +49,8 @@ pub struct BackupOpener {
     pub program: HostOpening,
     /// Held while one is being opened: room and memory were found for that one.
     pub opening: Mutex<()>,
+    /// Held while one is open for the agent's own work.
+    pub own_turn: Mutex<()>,
 }
 
 /// The port at which people are heard.
@@ -76,8 +78,8 @@ struct OpeningVisitor {
 
 impl BackupOpener {
     /// Listens for as long as the process lives.
-    pub async fn run(self, port: OpeningPort) {
-        let (opener, turns) = (Arc::new(self), Arc::new(Semaphore::new(AT_ONCE)));
+    pub async fn run(self: Arc<Self>, port: OpeningPort) {
+        let (opener, turns) = (self, Arc::new(Semaphore::new(AT_ONCE)));
         let mut visits = JoinSet::new();
         loop {
             while visits.try_join_next().is_some() {}
@@ -110,8 +112,7 @@ impl BackupOpener {
 
     /// Has a backup open until somebody ends it.
     async fn serve(&self, request: &OpeningRequest, visitor: &mut OpeningVisitor) -> Result<(), String> {
-        let fetched = self.opener.fetch_backup(&request.backup).await.map_err(|error| error.to_string())?;
-        let backup = fetched.ok_or_else(|| format!("there is no EtcdBackup {}", request.backup))?;
+        let backup = self.fetch_backup(&request.backup).await?;
         let permit = backup.annotations().get(label::OPEN).cloned().unwrap_or_default();
         let user = permitted_user(&permit, &request.key, Timestamp::now()).ok_or_else(|| {
             format!("the permit of {} is not valid any more: type the same command again", request.backup)
@@ -150,8 +151,13 @@ impl BackupOpener {
         ended
     }
 
+    pub async fn fetch_backup(&self, name: &str) -> Result<EtcdBackup, String> {
+        let fetched = self.opener.fetch_backup(name).await.map_err(|error| error.to_string())?;
+        fetched.ok_or_else(|| format!("there is no EtcdBackup {name}"))
+    }
+
     /// An event that is not told changes nothing: the API server's audit log has the permit.
-    async fn announce(&self, backup: &EtcdBackup, user: &str, seconds: u64) {
+    pub async fn announce(&self, backup: &EtcdBackup, user: &str, seconds: u64) {
         let reporter = Reporter { controller: "lifeboat-agent".to_owned(), instance: Some(self.node.to_string()) };
         // A recorder counts an event that comes again, and tells the words of the first: another person's name.
         let recorder = Recorder::new(self.client.clone(), reporter);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// Something without which the agent cannot work.
+/// Something that the agent needs for its work, or for a part of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ReadinessNeed {
     /// Another agent of this host has to end first.
@@ -18,10 +18,15 @@ pub enum ReadinessNeed {
     Restores,
     /// The EtcdMember has been written.
     Member,
+    /// The watch of EtcdBackupSchedules.
+    Rehearsals,
+    /// The watch of EtcdRecoveries.
+    Recoveries,
 }
 
 impl ReadinessNeed {
-    const ALL: [Self; 6] =
+    /// Older CRDs know neither rehearsals nor recoveries, and backups must go on there.
+    const REQUIRED: [Self; 6] =
         [Self::HostLock, Self::ClusterId, Self::Backups, Self::Locations, Self::Restores, Self::Member];
 
     const fn words(self) -> &'static str {
@@ -31,6 +36,8 @@ impl ReadinessNeed {
             Self::Backups => "the API server to list EtcdBackups",
             Self::Locations => "the API server to list EtcdBackupLocations",
             Self::Restores => "the API server to list EtcdRestores",
+            Self::Rehearsals => "the API server to list EtcdBackupSchedules",
+            Self::Recoveries => "the API server to list EtcdRecoveries",
             Self::Member => "the API server to take this node's EtcdMember",
         }
     }
@@ -42,7 +49,7 @@ pub struct AgentReadiness(Mutex<BTreeMap<ReadinessNeed, Option<String>>>);
 
 impl Default for AgentReadiness {
     fn default() -> Self {
-        Self(Mutex::new(ReadinessNeed::ALL.into_iter().map(|need| (need, None)).collect()))
+        Self(Mutex::new(ReadinessNeed::REQUIRED.into_iter().map(|need| (need, None)).collect()))
     }
 }
 
@@ -83,7 +90,7 @@ mod tests {
         let readiness = AgentReadiness::default();
         readiness.failing(ReadinessNeed::Backups, "403");
         assert!(readiness.waits_for().iter().any(|line| line.ends_with("EtcdBackups: 403")));
-        for need in ReadinessNeed::ALL {
+        for need in ReadinessNeed::REQUIRED {
             readiness.met(need);
         }
         readiness.failing(ReadinessNeed::Backups, "connection refused");

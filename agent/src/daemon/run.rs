@@ -5,6 +5,8 @@
 mod archive_tasks;
 mod backups;
 mod locations;
+mod recoveries;
+mod rehearsals;
 mod restores;
 
 use std::io;
@@ -27,6 +29,8 @@ use tokio_util::sync::CancellationToken;
 
 use self::backups::BackupWorker;
 use self::locations::LocationWorker;
+use self::recoveries::RecoveryWorker;
+use self::rehearsals::RehearsalWorker;
 use self::restores::RestoreWorker;
 use super::config::AgentConfig;
 use super::host_opening::HostOpening;
@@ -171,7 +175,7 @@ impl AgentParts {
         let AgentConfig {
             node,
             namespace: _,
-            kubeconfig: _,
+            kubeconfig,
             listen: _,
             state_dir,
             tools_dir,
@@ -201,8 +205,13 @@ impl AgentParts {
             turn: Arc::new(Semaphore::new(1)),
             reading: Arc::new(Semaphore::new(1)),
         };
-        let backups =
-            BackupWorker::new(reporter.clone(), runner, opener.clone(), Arc::clone(&highest), Arc::clone(&metrics));
+        let backups = BackupWorker::new(
+            reporter.clone(),
+            runner.clone(),
+            opener.clone(),
+            Arc::clone(&highest),
+            Arc::clone(&metrics),
+        );
         let restore_disabled = if restore {
             host_arguments.host_program().and_then(enter::entry_obstacle)
         } else {
@@ -223,7 +232,7 @@ impl AgentParts {
             out_of_reach: out_of_reach.clone(),
             host: NodeArguments::of(host_arguments, state_dir, tools_dir.clone()),
         };
-        let backup_opener = BackupOpener {
+        let backup_opener = Arc::new(BackupOpener {
             opener: opener.clone(),
             client: client.clone(),
             node: node.clone(),
@@ -234,7 +243,8 @@ impl AgentParts {
                 unreachable: out_of_reach.clone(),
             },
             opening: Mutex::default(),
-        };
+            own_turn: Mutex::default(),
+        });
         let prober = LocationProber {
             opener: opener.clone(),
             cluster_uid: cluster_uid.clone(),
@@ -274,7 +284,7 @@ impl AgentParts {
         let restores = RestoreWorker::new(reporter.clone(), restorer.clone(), restore_disabled.clone());
         watches.spawn(watch_assigned(
             client.clone(),
-            namespace,
+            namespace.clone(),
             node.clone(),
             Arc::clone(&readiness),
             Arc::new(restores),
@@ -288,6 +298,26 @@ impl AgentParts {
         keepers.spawn(keyring.keep());
         let opening_port = opening.as_ref().map(|port| port.number);
         if let Some(port) = opening {
+            let rehearsals =
+                RehearsalWorker { reporter: reporter.clone(), backups: Arc::clone(&backup_opener), runner };
+            let recoveries =
+                RecoveryWorker { reporter: reporter.clone(), backups: Arc::clone(&backup_opener), kubeconfig };
+            watches.spawn(watch_assigned(
+                client.clone(),
+                namespace.clone(),
+                node.clone(),
+                Arc::clone(&readiness),
+                Arc::new(rehearsals),
+                stop.clone(),
+            ));
+            watches.spawn(watch_assigned(
+                client.clone(),
+                namespace,
+                node.clone(),
+                Arc::clone(&readiness),
+                Arc::new(recoveries),
+                stop.clone(),
+            ));
             keepers.spawn(backup_opener.run(port));
         }
         let member = MemberKeeper {

@@ -18,6 +18,7 @@ schedules:
     schedule: "0 */6 * * *"
     timeZone: Europe/Berlin
     runOnCreate: true
+    rehearsal: {schedule: "30 3 * * 0"}
     retention: {keepLast: 7, keepDaily: 14, maxAgeDays: 90}
     template:
       metadata:

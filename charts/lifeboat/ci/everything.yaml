@@ -90,3 +90,5 @@ extraObjects:
   - apiVersion: v1
     kind: ConfigMap
     metadata: {name: "{{ .Release.Name }}-notes"}
+recovery:
+  serviceAccounts: [shop-recovery]

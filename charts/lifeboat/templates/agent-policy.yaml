@@ -21,7 +21,9 @@ spec:
           - etcdbackups
           - etcdbackups/status
           - etcdbackuplocations/status
+          - etcdbackupschedules/status
           - etcdrestores/status
+          - etcdrecoveries/status
   matchConditions:
     - name: only-agents
       expression: >-
@@ -40,7 +42,7 @@ spec:
       expression: "request.resource.resource == 'etcdbackups'"
     - name: isRestore
       expression: "request.resource.resource == 'etcdrestores'"
-    # Backups, locations and restores: what the operator assigns.
+    # All other kinds: what the operator assigns.
     - name: isWork
       expression: "variables.isStatus && !variables.isMember"
     # The backupId of an archive that was found in the bucket, as its record's annotation says.

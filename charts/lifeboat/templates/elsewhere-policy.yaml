@@ -13,7 +13,7 @@ spec:
       - apiGroups: [etcd.lifeboat.dev]
         apiVersions: ["*"]
         operations: [CREATE, UPDATE]
-        resources: [etcdbackuplocations, etcdbackupschedules, etcdbackups, etcdrestores]
+        resources: [etcdbackuplocations, etcdbackupschedules, etcdbackups, etcdrestores, etcdrecoveries]
   validations:
     # Where an operator of this name may make backups, there is another installation.
     - expression: >-

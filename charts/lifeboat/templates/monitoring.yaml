@@ -112,6 +112,17 @@ spec:
             description: >-
               See the condition Verified: `kubectl -n {{ $namespace }} get etcdb -l
               etcd.lifeboat.dev/schedule={{ "{{ $labels.schedule }}" }} -o wide`.
+        - alert: LifeboatRehearsalFails
+          expr: |-
+            max by (cluster, schedule) (lifeboat_schedule_rehearsed{namespace="{{ $namespace }}"}) == 0
+            and on (cluster, schedule) max by (cluster, schedule) (lifeboat_schedule_suspended{namespace="{{ $namespace }}"}) == 0
+          for: 15m
+          labels: {severity: warning, namespace: {{ $namespace }}}
+          annotations:
+            runbook_url: {{ $runbook }}#lifeboatrehearsalfails
+            summary: The rehearsal of schedule {{ "{{ $labels.schedule }}" }} failed, or cannot run.
+            description: >-
+              See the condition Rehearsed: `kubectl -n {{ $namespace }} describe etcdbs {{ "{{ $labels.schedule }}" }}`.
         - alert: LifeboatMemberNotReady
           expr: max by (cluster, node) (lifeboat_member_ready{namespace="{{ $namespace }}"}) == 0
           for: 15m

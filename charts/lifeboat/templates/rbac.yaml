@@ -10,11 +10,11 @@ metadata:
   {{- include "lifeboat.metadata" (dict "chart" . "component" "operator") | nindent 2 }}
 rules:
   - apiGroups: [etcd.lifeboat.dev]
-    resources: [etcdbackuplocations, etcdbackupschedules, etcdrestores, etcdmembers]
+    resources: [etcdbackuplocations, etcdbackupschedules, etcdrestores, etcdrecoveries, etcdmembers]
     verbs: [get, list, watch]
   - apiGroups: [etcd.lifeboat.dev]
     resources: [etcdbackups]
-    # Patch: notes on a record which archive it is of, so that a copy of it starts no run.
+    # Patch: notes on a record which archive it is of, so that a copy of it starts no run; pins one for a recovery.
     verbs: [get, list, watch, create, delete, patch]
   # A restore that its own rewind wiped out is made again with its outcome (create), which names what it was made from (use), and
   # that is noted on the master that told of it (patch). It may approve none.
@@ -38,6 +38,7 @@ rules:
       - etcdbackuplocations/status
       - etcdbackupschedules/status
       - etcdrestores/status
+      - etcdrecoveries/status
       - etcdmembers/status
     verbs: [patch]
   - apiGroups: [events.k8s.io]
@@ -98,14 +99,20 @@ metadata:
   {{- include "lifeboat.metadata" (dict "chart" . "component" "agent") | nindent 2 }}
 rules:
   - apiGroups: [etcd.lifeboat.dev]
-    resources: [etcdbackups, etcdbackuplocations, etcdrestores]
+    resources: [etcdbackups, etcdbackuplocations, etcdbackupschedules, etcdrestores, etcdrecoveries]
     verbs: [get, list, watch]
   # Records of archives found in the bucket, and nothing else: agent-policy.yaml.
   - apiGroups: [etcd.lifeboat.dev]
     resources: [etcdbackups]
     verbs: [create]
   - apiGroups: [etcd.lifeboat.dev]
-    resources: [etcdbackups/status, etcdbackuplocations/status, etcdrestores/status, etcdmembers/status]
+    resources:
+      - etcdbackups/status
+      - etcdbackuplocations/status
+      - etcdbackupschedules/status
+      - etcdrestores/status
+      - etcdrecoveries/status
+      - etcdmembers/status
     # Reading a status shows no more than reading its object; `kubectl patch --subresource` does so first.
     verbs: [get, patch]
   - apiGroups: [etcd.lifeboat.dev]
@@ -122,6 +129,13 @@ rules:
   - apiGroups: [""]
     resources: [secrets, configmaps]
     verbs: [get]
+  {{- with (.Values.recovery).serviceAccounts }}
+  # To act as the account that an EtcdRecovery names. Who may name it is said by recovery-policy.yaml.
+  - apiGroups: [""]
+    resources: [serviceaccounts/token]
+    resourceNames: {{ toJson . }}
+    verbs: [create]
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

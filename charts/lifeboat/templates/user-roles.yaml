@@ -12,7 +12,7 @@ metadata:
   {{- include "lifeboat.metadata" (dict "chart" . "labels" $aggregated) | nindent 2 }}
 rules:
   - apiGroups: [etcd.lifeboat.dev]
-    resources: [etcdbackups, etcdbackuplocations, etcdbackupschedules, etcdrestores, etcdmembers]
+    resources: [etcdbackups, etcdbackuplocations, etcdbackupschedules, etcdrestores, etcdrecoveries, etcdmembers]
     verbs: [get, list, watch]
 ---
 # Everything but the decision to restore: a restore made with this role waits for somebody else's approval.
@@ -23,7 +23,7 @@ metadata:
   {{- include "lifeboat.metadata" (dict "chart" .) | nindent 2 }}
 rules:
   - apiGroups: [etcd.lifeboat.dev]
-    resources: [etcdmembers]
+    resources: [etcdmembers, etcdrecoveries]
     verbs: [get, list, watch]
   - apiGroups: [etcd.lifeboat.dev]
     resources: [etcdbackups, etcdbackuplocations, etcdbackupschedules, etcdrestores]
@@ -41,7 +41,7 @@ metadata:
   {{- include "lifeboat.metadata" (dict "chart" .) | nindent 2 }}
 rules:
   - apiGroups: [etcd.lifeboat.dev]
-    resources: [etcdbackups, etcdbackuplocations, etcdbackupschedules, etcdmembers]
+    resources: [etcdbackups, etcdbackuplocations, etcdbackupschedules, etcdrecoveries, etcdmembers]
     verbs: [get, list, watch]
   - apiGroups: [etcd.lifeboat.dev]
     resources: [etcdrestores]
@@ -61,6 +61,10 @@ rules:
   - apiGroups: [etcd.lifeboat.dev]
     resources: [etcdbackups]
     verbs: [get, list, watch, patch, open]
+  # Which ServiceAccount they may name is granted apart: recovery-policy.yaml.
+  - apiGroups: [etcd.lifeboat.dev]
+    resources: [etcdrecoveries]
+    verbs: [get, list, watch, create, update, patch, delete]
   - apiGroups: [etcd.lifeboat.dev]
     resources: [etcdmembers]
     verbs: [get, list, watch]

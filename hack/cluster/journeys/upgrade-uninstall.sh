@@ -23,7 +23,7 @@ archives_before=$(archives)
 helm uninstall lifeboat --namespace $namespace --wait > /dev/null || fail "Lifeboat cannot be uninstalled"
 gone() { [ -z "$(k get pods --output name)" ]; }
 eventually 90 "all pods to be gone" gone
-[ "$(kubectl get crd --output name | grep -c etcd.lifeboat.dev)" = 5 ] || fail "CRDs are gone"
+[ "$(kubectl get crd --output name | grep -c etcd.lifeboat.dev)" = 6 ] || fail "CRDs are gone"
 [ "$(records)" = "$records_before" ] || fail "records are gone: $(diff <(echo "$records_before") <(records))"
 [ "$(archives)" = "$archives_before" ] || fail "archives are gone: $(diff <(echo "$archives_before") <(archives))"
 left=$(kubectl get validatingadmissionpolicy,clusterrole --output name | grep lifeboat || true)

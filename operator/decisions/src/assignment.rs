@@ -98,6 +98,24 @@ fn able_agents(members: &[TrackedAgent], owners: Option<&[String]>) -> BTreeSet<
     if nodes.is_empty() { fresh().map(node_of).collect() } else { nodes }
 }
 
+/// What to say where [`choose_opening_agent`] finds none.
+pub(crate) const NO_OPENING_AGENT: &str =
+    "no agent can open backups: set agent.restore.enabled in the chart's values, and see that the agents run";
+
+/// Chooses an agent that opens backups: rather not the leader's, which has more to do, and rather not `previous`.
+pub(crate) fn choose_opening_agent(members: &[TrackedAgent], previous: Option<&NodeName>) -> Option<NodeName> {
+    let able = members.iter().filter(|seen| has_fresh_agent(seen)).filter_map(|seen| {
+        let (facts, node) = (&seen.member.status.as_ref()?.facts, node_of(seen));
+        facts.opening_port.map(|_| (facts.is_leader == Some(true), previous == Some(&node), node))
+    });
+    able.min().map(|(_, _, node)| node)
+}
+
+/// The result of an assignment, once its agent has reported one.
+pub(crate) fn result_of<'e, R>(assignment: &Assignment, execution: Option<&'e Execution<R>>) -> Option<&'e R> {
+    execution.filter(|execution| execution.is_of(assignment))?.result.as_ref()
+}
+
 /// Whether the agent of a node was heard of lately.
 pub fn has_fresh_agent(seen: &TrackedAgent) -> bool {
     let TrackedAgent { member, unchanged_for } = seen;

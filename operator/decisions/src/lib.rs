@@ -13,6 +13,7 @@ pub mod event;
 pub mod location;
 pub mod member;
 mod pin;
+pub mod recovery;
 pub mod restore;
 pub mod retention;
 pub mod schedule;

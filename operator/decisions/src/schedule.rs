@@ -7,6 +7,7 @@ mod catch_up;
 mod due;
 mod ready_state;
 mod records;
+mod rehearsal;
 mod run_now;
 
 use std::collections::BTreeSet;
@@ -25,9 +26,10 @@ use crate::conditions::{
 use crate::cron::{self, CronSchedule, CronScheduleError, upcoming};
 use crate::event::EventDraft;
 use crate::retention::NewestRun;
-use crate::{LocationView, after, horizon, until};
+use crate::{LocationView, TrackedAgent, after, horizon, until};
 use due::{DueRuns, runs_due};
 use records::{ScheduleHistory, failed_beyond, newest_finished, summarize};
+use rehearsal::{decide_rehearsal, prepare_runs};
 
 /// Longest pause between looks at a schedule.
 const LONGEST_PAUSE: Duration = Duration::from_secs(3_600);
@@ -51,6 +53,10 @@ pub struct ObservedSchedule<'o> {
     pub last_heard: Option<Timestamp>,
     /// Why the API server took no run that was to be made just now.
     pub refusal: Option<String>,
+    /// Who could rehearse.
+    pub members: Vec<TrackedAgent>,
+    /// How long assignment and execution of a rehearsal were seen unchanged.
+    pub execution_unchanged_for: Duration,
 }
 
 /// What is to become of a schedule.
@@ -71,8 +77,7 @@ pub struct ScheduleDecision {
 
 /// Decides upon a schedule.
 pub fn decide_schedule(observed: &ObservedSchedule<'_>, now: Timestamp) -> ScheduleDecision {
-    let ObservedSchedule { schedule, location, backups, taken_names: _, last_rewind: _, last_heard: _, refusal } =
-        observed;
+    let ObservedSchedule { schedule, location, backups, refusal, .. } = observed;
     let before = schedule.status.clone().unwrap_or_default();
     let parsed = CronSchedule::parse(&schedule.spec.schedule, &schedule.spec.time_zone);
     let unready_since = unready_since(&before.conditions, now);
@@ -98,7 +103,7 @@ pub fn decide_schedule(observed: &ObservedSchedule<'_>, now: Timestamp) -> Sched
             (notes.into_iter().fold(outcome, ReadyState::with_note), due)
         }
     };
-    let DueRuns { create, served, run_now, missed, events: told, is_held } = due;
+    let DueRuns { mut create, served, run_now, missed, events: told, is_held } = due;
     events.extend(told);
     let mut status = status_of(&before, &history, now);
     status.last_run_time = served.map(Time).or(status.last_run_time);
@@ -124,6 +129,12 @@ pub fn decide_schedule(observed: &ObservedSchedule<'_>, now: Timestamp) -> Sched
     shown.push(last_backup_succeeded(&history));
     shown.extend(within.map(|within| within.shown));
     shown.push(suspended(schedule.spec.suspend));
+    let rehearsal = decide_rehearsal(observed, now);
+    prepare_runs(&mut create, rehearsal.preparation);
+    (status.rehearsal, status.assignment) = (rehearsal.status, rehearsal.assignment);
+    shown.extend(rehearsal.condition);
+    events.extend(rehearsal.event);
+    look_again.push(rehearsal.look_again);
     let generation = schedule.metadata.generation.unwrap_or(0);
     status.observed_generation = Some(generation);
     status.conditions = merge_conditions(&before.conditions, &shown, generation, now);
@@ -145,7 +156,7 @@ pub fn show_leaderless(schedule: &EtcdBackupSchedule, words: &str, now: Timestam
     shown.extend(ReadyState::troubled(Reason::WriteRefused, words).shown());
     let generation = schedule.metadata.generation.unwrap_or(0);
     let conditions = merge_conditions(&before.conditions, &shown, generation, now);
-    EtcdBackupScheduleStatus { conditions, ..before }
+    EtcdBackupScheduleStatus { conditions, execution: None, ..before }
 }
 
 /// The part of the status that tells of records.
@@ -164,6 +175,7 @@ fn status_of(before: &EtcdBackupScheduleStatus, history: &ScheduleHistory, now: 
         consecutive_failures: Some(failures),
         retained: Some(retained.clone()),
         active: active.clone(),
+        execution: None,
         ..before.clone()
     }
 }

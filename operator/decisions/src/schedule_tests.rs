@@ -32,6 +32,8 @@ fn decide(nightly: &ScheduleScenario, now: Timestamp) -> ScheduleDecision {
         last_rewind: *last_rewind,
         last_heard: *last_heard,
         refusal: refusal.clone(),
+        members: Vec::new(),
+        execution_unchanged_for: Duration::ZERO,
     };
     decide_schedule(&observed, now)
 }

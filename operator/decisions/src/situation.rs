@@ -193,3 +193,10 @@ pub fn schedule(more: Value) -> EtcdBackupSchedule {
     merge(&mut base, more);
     object("EtcdBackupSchedule", "nightly", base)
 }
+
+/// What the assigned agent writes when it is done.
+pub fn execution_of<R: serde::de::DeserializeOwned>(assigned: &lifeboat_crds::Assignment, result: Value) -> R {
+    let mut execution = serde_json::to_value(assigned).unwrap();
+    merge(&mut execution, json!({"startTime": START, "heartbeatTime": START, "result": result}));
+    serde_json::from_value(execution).unwrap()
+}

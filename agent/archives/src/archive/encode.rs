@@ -1,5 +1,5 @@
 //! Compresses a snapshot, encrypts it where that is asked for, and cuts it into parts, on a thread of its own. Bytes
-//! in, parts out; opens nothing.
+//! in, parts out; opens nothing but the copy for a rehearsal.
 
 use std::io::{self, Write};
 
@@ -10,6 +10,7 @@ use tokio::sync::mpsc;
 
 use super::encryption::{AgeRecipients, MaybeEncryptingWriter};
 use super::part_size::part_bytes;
+use super::plain_copy::{PlainCopy, PlainCopyTarget};
 use super::spool::{Spool, SpoolError};
 
 /// What went to the store.
@@ -39,6 +40,8 @@ pub struct PackingOptions {
     pub zstd_level: i32,
     /// To whom it is encrypted; nobody where everybody may read it.
     pub recipients: Option<AgeRecipients>,
+    /// Where it is also left as it came.
+    pub plain_copy: Option<PlainCopyTarget>,
 }
 
 /// Compresses `batches` into one zstd frame that knows its size and carries a checksum, and encrypts that. Blocking;
@@ -52,7 +55,8 @@ pub fn encode(
     size: u64,
     spool: Spool,
 ) -> Result<EncodedArchive, EncodeError> {
-    let PackingOptions { zstd_level, recipients } = packing;
+    let PackingOptions { zstd_level, recipients, plain_copy } = packing;
+    let mut copy = plain_copy.as_ref().and_then(|target| PlainCopy::begin(target, size));
     let parts = PartWriter {
         spool,
         runtime: Handle::current(),
@@ -69,9 +73,14 @@ pub fn encode(
     while let Some(batch) = batches.blocking_recv() {
         for chunk in batch {
             encoder.write_all(&chunk)?;
+            copy = copy.and_then(|copy| copy.write(&chunk));
         }
     }
-    encoder.finish()?.finish()?.finish()
+    let encoded = encoder.finish()?.finish()?.finish()?;
+    if let Some(copy) = copy {
+        copy.finish();
+    }
+    Ok(encoded)
 }
 
 /// What the writers say: a part that found no place, through all of them, or their own trouble.
@@ -162,7 +171,7 @@ mod tests {
         };
         let (spool, mut reader) = open_spool(limits, CancellationToken::new());
         let (sender, receiver) = mpsc::channel(4);
-        let packing = PackingOptions { zstd_level: 1, recipients };
+        let packing = PackingOptions { zstd_level: 1, recipients, plain_copy: None };
         let encoding = tokio::task::spawn_blocking(move || encode(receiver, &packing, announced, spool));
         let chunks: Vec<Bytes> = content.chunks(32 << 10).map(Bytes::copy_from_slice).collect();
         let sending = async move {

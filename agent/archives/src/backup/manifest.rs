@@ -91,6 +91,7 @@ fn manifest_snapshot(made: &ManifestInput<'_>, database: Option<&Database>) -> M
         keys: database.map(|database| signed(database.total_keys)),
         size_bytes: signed(*size),
         sha256: hex::encode(file_sha256),
+        object_counts: None,
         alarms: Some(match database {
             Some(database) => alarms_in(database),
             None => source.status.alarms.iter().map(manifest_alarm).collect(),

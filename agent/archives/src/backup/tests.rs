@@ -57,6 +57,7 @@ impl BackupFixture {
             }))
             .unwrap(),
             highest_revision_seen: None,
+            rehearsal: None,
         };
         let store = FaultyStore::new(MemoryStore::new());
         let (progress, cancel) = (Arc::default(), CancellationToken::new());

@@ -20,7 +20,7 @@ use lifeboat_archives::location::mark::check_directory;
 use lifeboat_archives::location::ownership::OwnershipChecker;
 use lifeboat_crds::backup::{BackupResult, DeletionFacts, ExpiryDecision, PinFacts};
 use lifeboat_crds::location::AccessMode;
-use lifeboat_crds::{BackupId, EtcdBackup, NodeName, Time, label};
+use lifeboat_crds::{BackupId, EtcdBackup, Manifest, NodeName, Time, label};
 use lifeboat_decisions::retention::{is_deletion_requested, is_remaining, is_void, last_restore};
 use lifeboat_master::host::files::{HostOptions, read_host};
 use lifeboat_master::host::identity::HostId;
@@ -111,6 +111,15 @@ impl ArchiveTaskRunner {
                 Some(BackupResult::of_error(error.to_task_error()))
             }
         }
+    }
+
+    /// The manifest of a backup, unless it was altered.
+    pub async fn fetch_manifest(
+        &self,
+        backup: &EtcdBackup,
+        cancel: &CancellationToken,
+    ) -> Result<Manifest, ArchiveTaskError> {
+        self.place(backup, LocationAccess::Read, cancel).await?.manifest().await
     }
 
     async fn small(

@@ -5,16 +5,18 @@ use std::time::Instant;
 
 use kube::ResourceExt;
 use lifeboat_archives::archive::progress::TaskProgress;
-use lifeboat_archives::backup::{BackupAttempt, BackupRunner};
+use lifeboat_archives::backup::{BackupAttempt, BackupError, BackupRunner};
 use lifeboat_archives::location::LocationOpener;
 use lifeboat_archives::report::StatusReporter;
-use lifeboat_crds::backup::BackupResult;
+use lifeboat_crds::backup::{ArchiveFacts, BackupResult};
 use lifeboat_crds::manifest::ManifestObject;
+use lifeboat_crds::rehearsal::{RehearsalPreparation, SNAPSHOT_KEPT_FOR};
 use lifeboat_crds::{BackupId, EtcdBackup, Reason, Task, TaskError, label};
 use lifeboat_master::host::highest_revision::HighestRevision;
 use tokio_util::sync::CancellationToken;
 
 use super::archive_tasks::{ArchiveTask, ArchiveTaskRunner};
+use super::rehearsals::KeptSnapshot;
 use crate::daemon::assigned::AssignedObject;
 use crate::daemon::metrics::AgentMetrics;
 use crate::daemon::readiness::ReadinessNeed;
@@ -56,6 +58,24 @@ impl BackupWorker {
         Self { reporter, errands: ArchiveTaskRunner::beside(&runner, opener), runner, highest, metrics }
     }
 
+    /// One attempt. A snapshot that it leaves for a rehearsal goes when it fails, or when no rehearsal comes.
+    async fn back_up(
+        &self,
+        order: &BackupAttempt,
+        progress: &Arc<TaskProgress>,
+        cancel: &CancellationToken,
+    ) -> Result<ArchiveFacts, BackupError> {
+        let kept = order.keeps_snapshot().then(|| KeptSnapshot(self.runner.kept_snapshot(&order.backup_id)));
+        let facts = self.runner.run(order, progress, cancel).await?;
+        if let Some(kept) = kept {
+            tokio::spawn(async move {
+                tokio::time::sleep(SNAPSHOT_KEPT_FOR).await;
+                drop(kept);
+            });
+        }
+        Ok(facts)
+    }
+
     async fn work(
         &self,
         backup: &EtcdBackup,
@@ -68,7 +88,7 @@ impl BackupWorker {
         }
         let result = match backup_order(backup, order, self.highest.get()) {
             Err(error) => BackupResult::of_error(error),
-            Ok(order) => match self.runner.run(&order, progress, cancel).await {
+            Ok(order) => match self.back_up(&order, progress, cancel).await {
                 Ok(facts) => {
                     tracing::info!(backup = %order.backup_id, attempt = order.attempt, archive = facts.archive,
                         "the backup succeeded");
@@ -104,7 +124,14 @@ fn errand_of(task: Task) -> Option<ArchiveTask> {
         Task::Verify => Some(ArchiveTask::Verify),
         Task::Pin => Some(ArchiveTask::Pin),
         Task::Delete => Some(ArchiveTask::Delete),
-        Task::Backup | Task::Import | Task::Probe | Task::Catalog | Task::Plan | Task::Order => None,
+        Task::Backup
+        | Task::Import
+        | Task::Probe
+        | Task::Catalog
+        | Task::Plan
+        | Task::Order
+        | Task::Rehearse
+        | Task::Recover => None,
     }
 }
 
@@ -119,7 +146,9 @@ fn backup_order(backup: &EtcdBackup, order: &AssignedWork, highest: Option<i64>)
         | Task::Probe
         | Task::Catalog
         | Task::Plan
-        | Task::Order) => {
+        | Task::Order
+        | Task::Rehearse
+        | Task::Recover) => {
             let words = format!("this agent cannot carry out the task {task:?}: upgrade it");
             return Err(TaskError::new(Reason::NotSupported, words));
         }
@@ -138,6 +167,7 @@ fn backup_order(backup: &EtcdBackup, order: &AssignedWork, highest: Option<i64>)
             spec: backup.spec.clone(),
         },
         highest_revision_seen: highest,
+        rehearsal: RehearsalPreparation::of(backup),
     })
 }
 

@@ -71,7 +71,9 @@ impl LocationWorker {
             | Task::Pin
             | Task::Delete
             | Task::Plan
-            | Task::Order) => {
+            | Task::Order
+            | Task::Rehearse
+            | Task::Recover) => {
                 let words = format!("this agent cannot carry out the task {task:?}: upgrade it");
                 let error = Some(TaskError::new(Reason::NotSupported, words));
                 Some(LocationResult {

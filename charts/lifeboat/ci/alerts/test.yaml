@@ -43,6 +43,16 @@ tests:
       - {expr: 'count(ALERTS{alertname="LifeboatLocationNotWritable", alertstate="firing"})', eval_time: 30m, exp_samples: [{value: 1}]}
       - {expr: 'count(ALERTS{alertname="LifeboatLocationUnavailable", alertstate="firing", location="away"})', eval_time: 30m, exp_samples: [{value: 1}]}
       - {expr: 'count(ALERTS{alertname=~"LifeboatBackupNotVerified|LifeboatNoLeader|LifeboatMemberNotReady"})', eval_time: 60m, exp_samples: []}
+  - name: a rehearsal fails, and a later one succeeds
+    interval: 1m
+    input_series:
+      - {series: 'lifeboat_schedule_rehearsed{namespace="lifeboat", schedule="hourly"}', values: "1x10 0x30 1x20"}
+      - {series: 'lifeboat_schedule_rehearsed{namespace="lifeboat", schedule="paused"}', values: "0x60"}
+      - {series: 'lifeboat_schedule_suspended{namespace="lifeboat", schedule="hourly"}', values: "0x60"}
+      - {series: 'lifeboat_schedule_suspended{namespace="lifeboat", schedule="paused"}', values: "1x60"}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="LifeboatRehearsalFails", alertstate="firing"})', eval_time: 30m, exp_samples: [{value: 1}]}
+      - {expr: 'count(ALERTS{alertname="LifeboatRehearsalFails"})', eval_time: 50m, exp_samples: []}
   - name: a client certificate ends within the week
     interval: 1m
     input_series:

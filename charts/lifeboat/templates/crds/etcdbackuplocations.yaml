@@ -426,6 +426,8 @@ spec:
                     - Catalog
                     - Plan
                     - Order
+                    - Rehearse
+                    - Recover
                     type: string
                   time:
                     description: When it was assigned.
@@ -826,6 +828,8 @@ spec:
                     - Catalog
                     - Plan
                     - Order
+                    - Rehearse
+                    - Recover
                     type: string
                 required:
                 - attempt

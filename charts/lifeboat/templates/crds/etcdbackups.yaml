@@ -212,6 +212,8 @@ spec:
                     - Catalog
                     - Plan
                     - Order
+                    - Rehearse
+                    - Recover
                     type: string
                   time:
                     description: When it was assigned.
@@ -632,6 +634,8 @@ spec:
                     - Catalog
                     - Plan
                     - Order
+                    - Rehearse
+                    - Recover
                     type: string
                 required:
                 - attempt

@@ -102,6 +102,24 @@ spec:
                 maximum: 86400.0
                 minimum: 0.0
                 type: integer
+              rehearsal:
+                description: Proves now and then that an API server can serve the newest backup. Needs the chart's agent.restore.enabled.
+                properties:
+                  schedule:
+                    description: A cron line like spec.schedule, in the same time zone. The first rehearsal does not wait for it.
+                    maxLength: 128
+                    minLength: 1
+                    type: string
+                  timeoutSeconds:
+                    default: 1800
+                    description: Longest time for one rehearsal, seconds.
+                    format: int64
+                    maximum: 86400.0
+                    minimum: 60.0
+                    type: integer
+                required:
+                - schedule
+                type: object
               retention:
                 default:
                   keepDaily: 7
@@ -351,8 +369,47 @@ spec:
                   type: object
                 maxItems: 32
                 type: array
+              assignment:
+                description: The agent asked to rehearse.
+                properties:
+                  attempt:
+                    description: Counts the assignments of this object, from 1.
+                    format: int32
+                    minimum: 0.0
+                    type: integer
+                  nodeName:
+                    description: Node whose agent is to act.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  task:
+                    description: What to do.
+                    enum:
+                    - Backup
+                    - Import
+                    - Verify
+                    - Pin
+                    - Delete
+                    - Probe
+                    - Catalog
+                    - Plan
+                    - Order
+                    - Rehearse
+                    - Recover
+                    type: string
+                  time:
+                    description: When it was assigned.
+                    format: date-time
+                    type: string
+                required:
+                - attempt
+                - nodeName
+                - task
+                - time
+                type: object
+                x-kubernetes-map-type: atomic
               conditions:
-                description: Ready, LastBackupSucceeded, WithinObjective, Suspended.
+                description: Ready, LastBackupSucceeded, WithinObjective, Suspended, Rehearsed.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -400,6 +457,88 @@ spec:
                 description: The schedule in words.
                 maxLength: 512
                 type: string
+              execution:
+                description: What that agent says.
+                properties:
+                  attempt:
+                    description: The assignment's attempt.
+                    format: int32
+                    minimum: 0.0
+                    type: integer
+                  bytesDone:
+                    description: Bytes read from etcd so far.
+                    format: int64
+                    type: integer
+                  bytesTotal:
+                    description: Bytes expected.
+                    format: int64
+                    type: integer
+                  heartbeatTime:
+                    description: When the agent last said so. Judged by how long it was seen unchanged, never against another clock.
+                    format: date-time
+                    type: string
+                  nodeName:
+                    description: Node whose agent writes.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  result:
+                    description: Present once the task is over.
+                    properties:
+                      error:
+                        description: Why it failed.
+                        properties:
+                          message:
+                            description: What happened and what to do about it.
+                            maxLength: 4096
+                            type: string
+                          reason:
+                            description: One of the closed list of reasons.
+                            maxLength: 64
+                            type: string
+                        required:
+                        - message
+                        - reason
+                        type: object
+                      summary:
+                        description: What was proven.
+                        maxLength: 4096
+                        type: string
+                    type: object
+                  stage:
+                    description: What the agent does at the moment.
+                    maxLength: 64
+                    type: string
+                  startTime:
+                    description: When the agent began.
+                    format: date-time
+                    type: string
+                  task:
+                    description: The assignment's task.
+                    enum:
+                    - Backup
+                    - Import
+                    - Verify
+                    - Pin
+                    - Delete
+                    - Probe
+                    - Catalog
+                    - Plan
+                    - Order
+                    - Rehearse
+                    - Recover
+                    type: string
+                required:
+                - attempt
+                - heartbeatTime
+                - nodeName
+                - startTime
+                - task
+                type: object
+                x-kubernetes-map-type: atomic
+                x-kubernetes-validations:
+                - message: attempt never decreases
+                  rule: self.attempt >= oldSelf.attempt
               intervalSeconds:
                 description: Longest time between runs, seconds.
                 format: int64
@@ -459,6 +598,52 @@ spec:
                 description: Generation the operator last saw; -1 before the first time.
                 format: int64
                 type: integer
+              rehearsal:
+                description: What is known of rehearsals.
+                properties:
+                  backupRef:
+                    description: The backup that is being rehearsed, or was last.
+                    properties:
+                      name:
+                        description: Name of the object.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  lastCompletionTime:
+                    description: When the last rehearsal ended.
+                    format: date-time
+                    type: string
+                  lastResult:
+                    description: What the last one found.
+                    properties:
+                      error:
+                        description: Why it failed.
+                        properties:
+                          message:
+                            description: What happened and what to do about it.
+                            maxLength: 4096
+                            type: string
+                          reason:
+                            description: One of the closed list of reasons.
+                            maxLength: 64
+                            type: string
+                        required:
+                        - message
+                        - reason
+                        type: object
+                      summary:
+                        description: What was proven.
+                        maxLength: 4096
+                        type: string
+                    type: object
+                  lastSuccessTime:
+                    description: When the last good one ended.
+                    format: date-time
+                    type: string
+                type: object
               retained:
                 description: The good backups of this schedule.
                 properties:
@@ -486,6 +671,9 @@ spec:
                 maxItems: 3
                 type: array
             type: object
+            x-kubernetes-validations:
+            - message: execution may only be written by the node, attempt and task of the current assignment
+              rule: '!has(self.execution) || (has(oldSelf.execution) && self.execution == oldSelf.execution) || (self.execution.task == ''Import'' && self.execution.attempt == 0) || (has(self.assignment) && self.execution.nodeName == self.assignment.nodeName && self.execution.attempt == self.assignment.attempt && self.execution.task == self.assignment.task)'
         required:
         - spec
         title: EtcdBackupSchedule
@@ -494,6 +682,8 @@ spec:
         - message: 'choose a name of at most 40 characters: backups append a time to it'
           reason: FieldValueInvalid
           rule: self.metadata.name.size() <= 40
+    selectableFields:
+    - jsonPath: .status.assignment.nodeName
     served: true
     storage: true
     subresources:

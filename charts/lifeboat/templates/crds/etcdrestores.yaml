@@ -301,6 +301,8 @@ spec:
                     - Catalog
                     - Plan
                     - Order
+                    - Rehearse
+                    - Recover
                     type: string
                   time:
                     description: When it was assigned.
@@ -722,6 +724,8 @@ spec:
                     - Catalog
                     - Plan
                     - Order
+                    - Rehearse
+                    - Recover
                     type: string
                 required:
                 - attempt

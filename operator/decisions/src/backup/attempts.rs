@@ -92,7 +92,9 @@ pub(crate) const fn is_permanent(reason: Reason) -> bool {
         | Reason::AnotherRestoreActive
         | Reason::AlreadyRestored
         | Reason::RolledBack
-        | Reason::InDoubt => true,
+        | Reason::InDoubt
+        | Reason::RehearsalFailed
+        | Reason::RecoveryFailed => true,
         Reason::LocationUnavailable
         | Reason::WriteRefused
         | Reason::LocationFull

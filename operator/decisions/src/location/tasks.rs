@@ -113,7 +113,9 @@ pub(super) const fn is_listing(task: Task) -> bool {
         | Task::Pin
         | Task::Delete
         | Task::Plan
-        | Task::Order => false,
+        | Task::Order
+        | Task::Rehearse
+        | Task::Recover => false,
     }
 }
 

@@ -206,7 +206,9 @@ fn outcome(reason: Reason, message: &str, since: Timestamp, now: Timestamp) -> R
         | Reason::ArchiveCorrupt
         | Reason::ArchiveOrphaned
         | Reason::RetentionHeld
-        | Reason::InDoubt => ReadyState::failed(reason, message),
+        | Reason::InDoubt
+        | Reason::RehearsalFailed
+        | Reason::RecoveryFailed => ReadyState::failed(reason, message),
         Reason::LocationUnavailable
         | Reason::WriteRefused
         | Reason::LocationFull

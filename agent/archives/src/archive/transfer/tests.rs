@@ -45,7 +45,7 @@ impl TransferFixture {
             database: None,
             level: Level::Content,
             wants_hash_kv: false,
-            packing: PackingOptions { zstd_level: 1, recipients: None },
+            packing: PackingOptions { zstd_level: 1, recipients: None, plain_copy: None },
             turn: Arc::clone(&self.turn).try_acquire_owned().unwrap(),
             spool_directory: self.spool.path().join("run"),
             spool_bytes: 1 << 30,

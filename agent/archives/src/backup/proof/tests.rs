@@ -46,7 +46,7 @@ async fn a_value_larger_than_the_window_is_proven_from_a_read_back() {
         database: None,
         level: lifeboat_snapshot::Level::Content,
         wants_hash_kv: true,
-        packing: PackingOptions { zstd_level: 1, recipients: None },
+        packing: PackingOptions { zstd_level: 1, recipients: None, plain_copy: None },
         turn: Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap(),
         spool_directory: spool.path().join("run"),
         spool_bytes: 1 << 30,

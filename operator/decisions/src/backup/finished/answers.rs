@@ -67,9 +67,15 @@ impl FinishedBackupEvaluation<'_> {
         let is_proof = match task {
             Task::Verify => matches!(reason, Reason::ArchiveMissing | Reason::ArchiveCorrupt),
             Task::Pin => reason == Reason::ArchiveMissing,
-            Task::Delete | Task::Backup | Task::Import | Task::Probe | Task::Catalog | Task::Plan | Task::Order => {
-                false
-            }
+            Task::Delete
+            | Task::Backup
+            | Task::Import
+            | Task::Probe
+            | Task::Catalog
+            | Task::Plan
+            | Task::Order
+            | Task::Rehearse
+            | Task::Recover => false,
         };
         if is_proof && !self.was_recovered() {
             self.lose(reason, &error.message);

@@ -48,7 +48,14 @@ impl FollowUpTask {
 pub(super) const fn is_follow_up_task(task: Task) -> bool {
     match task {
         Task::Verify | Task::Pin | Task::Delete => true,
-        Task::Backup | Task::Import | Task::Probe | Task::Catalog | Task::Plan | Task::Order => false,
+        Task::Backup
+        | Task::Import
+        | Task::Probe
+        | Task::Catalog
+        | Task::Plan
+        | Task::Order
+        | Task::Rehearse
+        | Task::Recover => false,
     }
 }
 

@@ -1,0 +1,441 @@
+# Generated from crds/src by `make gen`. Do not edit.
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
+  name: etcdrecoveries.etcd.lifeboat.dev
+spec:
+  group: etcd.lifeboat.dev
+  names:
+    categories:
+    - lifeboat
+    kind: EtcdRecovery
+    plural: etcdrecoveries
+    shortNames:
+    - etcdrec
+    singular: etcdrecovery
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Status
+      type: string
+    - jsonPath: .spec.backupRef.name
+      name: Backup
+      type: string
+    - jsonPath: .status.approvalCode
+      name: Code
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      priority: 1
+      type: string
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: Takes objects back out of a backup, once, with the rights of a ServiceAccount. etcd is not restored.
+        properties:
+          spec:
+            description: Which objects come back, out of which backup. Any change but of `approval` asks for a new plan.
+            properties:
+              approval:
+                default: ''
+                description: Copy status.approvalCode here; anything else and nothing happens.
+                maxLength: 64
+                type: string
+              attempt:
+                default: 1
+                description: Raise it for a new plan of the same request.
+                format: int32
+                minimum: 1.0
+                type: integer
+              backupRef:
+                description: The EtcdBackup. It is pinned first, and stays so.
+                properties:
+                  name:
+                    description: Name of the object.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+              bindVolumes:
+                default: false
+                description: Gives claims their volumes again that are still there.
+                type: boolean
+              identitySecretRef:
+                description: The age identity for an encrypted backup.
+                properties:
+                  key:
+                    description: Key within it.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  name:
+                    description: Name of the ConfigMap or Secret.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                required:
+                - key
+                - name
+                type: object
+              objects:
+                description: Only these, as KIND/NAME.
+                items:
+                  maxLength: 600
+                  type: string
+                maxItems: 256
+                minItems: 1
+                type: array
+              replace:
+                default: false
+                description: Makes objects that exist and differ as they were.
+                type: boolean
+              selector:
+                description: Only those with these labels, as for `kubectl -l`.
+                maxLength: 1024
+                minLength: 1
+                type: string
+              serviceAccountName:
+                description: The ServiceAccount of this namespace that reads and writes the cluster.
+                maxLength: 253
+                minLength: 1
+                pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                type: string
+              targetNamespace:
+                description: The namespace that the objects were in. Alone, it means all of them.
+                maxLength: 63
+                minLength: 1
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                type: string
+            required:
+            - backupRef
+            - serviceAccountName
+            type: object
+            x-kubernetes-validations:
+            - message: 'say what is to come back: set targetNamespace, objects or selector'
+              rule: has(self.targetNamespace) || has(self.objects) || has(self.selector)
+            - message: set objects or selector, not both
+              rule: '!(has(self.objects) && has(self.selector))'
+          status:
+            default:
+              observedGeneration: -1
+            description: What is known of a recovery.
+            properties:
+              approvalCode:
+                description: Copy it into spec.approval to start. It fits this plan of this object alone.
+                maxLength: 64
+                type: string
+              assignment:
+                description: The agent asked to act.
+                properties:
+                  attempt:
+                    description: Counts the assignments of this object, from 1.
+                    format: int32
+                    minimum: 0.0
+                    type: integer
+                  nodeName:
+                    description: Node whose agent is to act.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  task:
+                    description: What to do.
+                    enum:
+                    - Backup
+                    - Import
+                    - Verify
+                    - Pin
+                    - Delete
+                    - Probe
+                    - Catalog
+                    - Plan
+                    - Order
+                    - Rehearse
+                    - Recover
+                    type: string
+                  time:
+                    description: When it was assigned.
+                    format: date-time
+                    type: string
+                required:
+                - attempt
+                - nodeName
+                - task
+                - time
+                type: object
+                x-kubernetes-map-type: atomic
+              conditions:
+                description: Ready, PlanReady, Complete, Failed.
+                items:
+                  description: Condition contains details for one aspect of the current state of this API Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: lastTransitionTime is the last time the condition transitioned from one status to another. This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: message is a human readable message indicating details about the transition. This may be an empty string.
+                      maxLength: 4096
+                      type: string
+                    observedGeneration:
+                      description: observedGeneration represents the .metadata.generation that the condition was set based upon. For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date with respect to the current state of the instance.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: reason contains a programmatic identifier indicating the reason for the condition's last transition. Producers of specific condition types may define expected values and meanings for this field, and whether the values are considered a guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      maxLength: 4096
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      maxLength: 4096
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      maxLength: 4096
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 64
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              execution:
+                description: What that agent says.
+                properties:
+                  attempt:
+                    description: The assignment's attempt.
+                    format: int32
+                    minimum: 0.0
+                    type: integer
+                  bytesDone:
+                    description: Bytes read from etcd so far.
+                    format: int64
+                    type: integer
+                  bytesTotal:
+                    description: Bytes expected.
+                    format: int64
+                    type: integer
+                  heartbeatTime:
+                    description: When the agent last said so. Judged by how long it was seen unchanged, never against another clock.
+                    format: date-time
+                    type: string
+                  nodeName:
+                    description: Node whose agent writes.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  result:
+                    description: Present once the task is over.
+                    properties:
+                      error:
+                        description: Why nothing came of it.
+                        properties:
+                          message:
+                            description: What happened and what to do about it.
+                            maxLength: 4096
+                            type: string
+                          reason:
+                            description: One of the closed list of reasons.
+                            maxLength: 64
+                            type: string
+                        required:
+                        - message
+                        - reason
+                        type: object
+                      outcome:
+                        description: The approved plan was carried out.
+                        properties:
+                          blocked:
+                            description: Objects that are refused, or still being deleted.
+                            format: int64
+                            type: integer
+                          digest:
+                            description: Stands for the steps.
+                            maxLength: 64
+                            type: string
+                          lines:
+                            description: The details.
+                            items:
+                              maxLength: 400
+                              type: string
+                            maxItems: 300
+                            type: array
+                          objects:
+                            description: Objects that are written.
+                            format: int64
+                            type: integer
+                        required:
+                        - blocked
+                        - digest
+                        - lines
+                        - objects
+                        type: object
+                      plan:
+                        description: A plan; nothing was written.
+                        properties:
+                          blocked:
+                            description: Objects that are refused, or still being deleted.
+                            format: int64
+                            type: integer
+                          digest:
+                            description: Stands for the steps.
+                            maxLength: 64
+                            type: string
+                          lines:
+                            description: The details.
+                            items:
+                              maxLength: 400
+                              type: string
+                            maxItems: 300
+                            type: array
+                          objects:
+                            description: Objects that are written.
+                            format: int64
+                            type: integer
+                        required:
+                        - blocked
+                        - digest
+                        - lines
+                        - objects
+                        type: object
+                    type: object
+                  stage:
+                    description: What the agent does at the moment.
+                    maxLength: 64
+                    type: string
+                  startTime:
+                    description: When the agent began.
+                    format: date-time
+                    type: string
+                  task:
+                    description: The assignment's task.
+                    enum:
+                    - Backup
+                    - Import
+                    - Verify
+                    - Pin
+                    - Delete
+                    - Probe
+                    - Catalog
+                    - Plan
+                    - Order
+                    - Rehearse
+                    - Recover
+                    type: string
+                required:
+                - attempt
+                - heartbeatTime
+                - nodeName
+                - startTime
+                - task
+                type: object
+                x-kubernetes-map-type: atomic
+                x-kubernetes-validations:
+                - message: attempt never decreases
+                  rule: self.attempt >= oldSelf.attempt
+              failure:
+                description: Why there is no plan, or no outcome.
+                properties:
+                  message:
+                    description: What happened and what to do about it.
+                    maxLength: 4096
+                    type: string
+                  reason:
+                    description: One of the closed list of reasons.
+                    maxLength: 64
+                    type: string
+                required:
+                - message
+                - reason
+                type: object
+              observedGeneration:
+                description: Generation the operator last saw; -1 before the first time.
+                format: int64
+                type: integer
+              outcome:
+                description: What was done.
+                properties:
+                  blocked:
+                    description: Objects that are refused, or still being deleted.
+                    format: int64
+                    type: integer
+                  digest:
+                    description: Stands for the steps.
+                    maxLength: 64
+                    type: string
+                  lines:
+                    description: The details.
+                    items:
+                      maxLength: 400
+                      type: string
+                    maxItems: 300
+                    type: array
+                  objects:
+                    description: Objects that are written.
+                    format: int64
+                    type: integer
+                required:
+                - blocked
+                - digest
+                - lines
+                - objects
+                type: object
+              plan:
+                description: What would be done.
+                properties:
+                  blocked:
+                    description: Objects that are refused, or still being deleted.
+                    format: int64
+                    type: integer
+                  digest:
+                    description: Stands for the steps.
+                    maxLength: 64
+                    type: string
+                  lines:
+                    description: The details.
+                    items:
+                      maxLength: 400
+                      type: string
+                    maxItems: 300
+                    type: array
+                  objects:
+                    description: Objects that are written.
+                    format: int64
+                    type: integer
+                required:
+                - blocked
+                - digest
+                - lines
+                - objects
+                type: object
+              requestDigest:
+                description: The request that this status is about.
+                maxLength: 64
+                type: string
+            type: object
+            x-kubernetes-validations:
+            - message: execution may only be written by the node, attempt and task of the current assignment
+              rule: '!has(self.execution) || (has(oldSelf.execution) && self.execution == oldSelf.execution) || (self.execution.task == ''Import'' && self.execution.attempt == 0) || (has(self.assignment) && self.execution.nodeName == self.assignment.nodeName && self.execution.attempt == self.assignment.attempt && self.execution.task == self.assignment.task)'
+        required:
+        - spec
+        title: EtcdRecovery
+        type: object
+    selectableFields:
+    - jsonPath: .status.assignment.nodeName
+    served: true
+    storage: true
+    subresources:
+      status: {}
