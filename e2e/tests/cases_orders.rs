@@ -1,14 +1,34 @@
 //! Restores from a file by the commands that Lifeboat prints, on real masters: files with names as people give them, a
-//! second order after the first, images whose tag tells nothing.
+//! second order after the first, images whose tag tells nothing, a watcher that lives through two restores.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stdout)]
 
+use std::time::Duration;
+
 use anyhow::{Context, Result, ensure};
-use lifeboat_e2e::masters::{BuildKind, MANIFESTS_OFF, TestMasters, line_or};
+use futures::StreamExt;
+use k8s_openapi::api::core::v1::ConfigMap;
+use kube::runtime::{WatchStreamExt, watcher};
+use kube::{Api, Client, ResourceExt};
+use lifeboat_e2e::masters::{BuildKind, MANIFESTS_OFF, TestMasters, VOLUME, line_or};
 use lifeboat_e2e::pages::type_commands;
 use lifeboat_testbed::{EtcdLine, TestbedNode};
+use tokio::sync::mpsc;
 
 const DIRECTORY: &str = "/root/usb disk";
 const NAME: &str = "-it's $HOME.db";
+
+async fn back_up_to_all(masters: &TestMasters) -> Result<()> {
+    let first = &masters.nodes()[0];
+    for node in masters.nodes() {
+        std::fs::create_dir_all(node.path(DIRECTORY))?;
+    }
+    let backup = format!("lifeboat etcd backup --file={}", quoted());
+    type_commands(masters, first, &[format!("cd '{DIRECTORY}'"), backup]).await?;
+    for node in &masters.nodes()[1..] {
+        std::fs::copy(file(first, ""), file(node, ""))?;
+    }
+    Ok(())
+}
 
 /// Restores on the first master, from the directory of the file, and by the command that it prints on all others. Gives
 /// the order's code.
@@ -40,14 +60,7 @@ async fn what_is_printed_on_the_first_master_restores_the_others_and_a_second_or
     let masters = TestMasters::start("orders", line_or(EtcdLine::V3_5)?, BuildKind::Release).await?;
     let first = &masters.nodes()[0];
     masters.create("before").await?;
-    for node in masters.nodes() {
-        std::fs::create_dir_all(node.path(DIRECTORY))?;
-    }
-    let backup = format!("lifeboat etcd backup --file={}", quoted());
-    type_commands(&masters, first, &[format!("cd '{DIRECTORY}'"), backup]).await?;
-    for node in &masters.nodes()[1..] {
-        std::fs::copy(file(first, ""), file(node, ""))?;
-    }
+    back_up_to_all(&masters).await?;
     masters.create("after").await?;
     masters.stop_all().await?;
     for node in masters.nodes() {
@@ -65,5 +78,61 @@ async fn what_is_printed_on_the_first_master_restores_the_others_and_a_second_or
     masters.start_api().await?;
     ensure!(masters.created().await? == ["before"]);
     masters.see_equal().await?;
+    masters.bed.shutdown().await
+}
+
+/// Every ConfigMap that one watcher sees from now on. It resumes from its last revision, as controllers do.
+async fn watch_config_maps(masters: &TestMasters) -> Result<mpsc::UnboundedReceiver<ConfigMap>> {
+    let kubeconfig = kube::config::Kubeconfig::read_from(masters.bed.kubeconfig())?;
+    let config = kube::Config::from_custom_kubeconfig(kubeconfig, &Default::default()).await?;
+    let api: Api<ConfigMap> = Api::namespaced(Client::try_from(config)?, "default");
+    let (sender, receiver) = mpsc::unbounded_channel();
+    tokio::spawn(async move {
+        let mut objects = Box::pin(watcher(api, watcher::Config::default()).applied_objects());
+        while let Some(object) = objects.next().await {
+            match object {
+                Ok(object) => drop(sender.send(object)),
+                // The API is down.
+                Err(_) => tokio::time::sleep(Duration::from_millis(200)).await,
+            }
+        }
+    });
+    Ok(receiver)
+}
+
+async fn wait_for_revision_of(watched: &mut mpsc::UnboundedReceiver<ConfigMap>, name: &str) -> Result<i64> {
+    loop {
+        let next = tokio::time::timeout(Duration::from_secs(90), watched.recv()).await;
+        let object = next.ok().flatten().with_context(|| format!("the watcher never saw {name}"))?;
+        if object.name_any() == name {
+            return Ok(object.resource_version().context("no resourceVersion")?.parse()?);
+        }
+    }
+}
+
+/// No agent runs and the databases are damaged, so only `restore-result` knows where the first restore went on from.
+#[tokio::test]
+async fn a_watcher_sees_no_revision_twice_when_one_file_is_restored_twice() -> Result<()> {
+    let masters = TestMasters::start("twice", line_or(EtcdLine::V3_5)?, BuildKind::Release).await?;
+    let mut watched = watch_config_maps(&masters).await?;
+    back_up_to_all(&masters).await?;
+    masters.create("at-first").await?;
+    let mut highest = wait_for_revision_of(&mut watched, "at-first").await?;
+    for (name, flags) in [("after-one", ""), ("after-two", "--replace-order")] {
+        masters.stop_all().await?;
+        for node in masters.nodes() {
+            std::fs::write(node.path(VOLUME).join("member/snap/db"), vec![0xff; 32768])?;
+        }
+        restore_all(&masters, flags).await?;
+        let result = masters.read_json(&masters.nodes()[0], "restore-result")?;
+        let restored = result["revision"].as_i64().context("no revision")?;
+        ensure!(restored > highest, "etcd goes on from {restored}, and the watcher has seen {highest}");
+        masters.start_etcd().await?;
+        masters.start_api().await?;
+        masters.create(name).await?;
+        highest = wait_for_revision_of(&mut watched, name).await?;
+        println!("{name}: restored to {restored}, seen at {highest}");
+        ensure!(highest > restored && masters.created().await? == [name]);
+    }
     masters.bed.shutdown().await
 }
