@@ -91,3 +91,19 @@ pub fn clear_staging(directory: &StagingArea) -> Result<(), DataVolumeError> {
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn old_data_is_found_where_release_0_1_left_it_and_after_it_was_renamed() {
+        let volume = tempfile::tempdir().unwrap();
+        let restore = EtcdDirectories::in_directory(volume.path()).directory("0123456789abcdef0123");
+        let root = volume.path().join("lifeboat/0123456789abcdef0123");
+        std::fs::create_dir_all(root.join("new/member/snap")).unwrap();
+        assert_eq!(find_old_data(&restore), [root.join("new")]);
+        name_old_data(&restore).unwrap();
+        assert_eq!(find_old_data(&restore), [root.join("old")]);
+    }
+}

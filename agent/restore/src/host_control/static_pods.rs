@@ -22,7 +22,7 @@ use super::runtime::{ControlPlaneRuntime, ControlPlaneState, note_kubelet};
 use super::start_turn::StartTurn;
 
 /// Within which a kubelet starts what it is given; what is not there then is looked for again.
-const START_PATIENCE: Duration = Duration::from_secs(20);
+pub const START_PATIENCE: Duration = Duration::from_secs(20);
 
 #[derive(Debug)]
 pub struct StaticPodRuntime {

@@ -15,14 +15,13 @@ use super::control::EtcdControl;
 use super::manifest::{joining_manifest, with_existing_cluster_state};
 use super::placed_data::PlacedData;
 use crate::host_control::programs::ProgramFinder;
+use crate::host_control::static_pods::START_PATIENCE;
 use crate::host_restores::restore_host::RestoreHost;
 
 /// An API server drains its connections for half a minute; one that does not listen any more serves nobody.
 const CLIENT_PATIENCE: Duration = Duration::from_secs(40);
 /// etcd ends within a second or two.
 const ETCD_PATIENCE: Duration = Duration::from_secs(15);
-/// Within which a kubelet starts what it is given; what is not there then is looked for again.
-const START_PATIENCE: Duration = Duration::from_secs(20);
 
 pub struct StaticPodControl {
     data: PlacedData,
