@@ -39,7 +39,7 @@ pub async fn fetch_worker(client: Client, restore: &EtcdRestore, node: NodeName)
         Ok(Err(error)) => describe_api_error(&error),
         Err(_elapsed) => format!("no answer within {} s", DEADLINE.as_secs()),
     };
-    tracing::warn!(error = words, %node, "the kubelet of a worker cannot be seen to");
+    tracing::warn!(error = words, %node, "a worker's kubelet restart cannot proceed");
     None
 }
 

@@ -331,7 +331,7 @@ impl BackupRunner {
         // The disk is etcd's own: nobody waits for it.
         tokio::task::spawn_blocking(move || {
             if let Err(error) = comparison.keep() {
-                tracing::warn!(%error, "what members were found to hold is not kept over a restart of this agent");
+                tracing::warn!(%error, "the comparison of members was not saved; a restart of this agent loses it");
             }
         });
     }

@@ -81,7 +81,7 @@ impl MemberClient {
             if matches!(other.ask_access().await, EtcdAccess::Full) {
                 tracing::debug!(
                     certificate = %cert.display(),
-                    "etcd does not let the first certificate in, and lets this one"
+                    "etcd refused the first client certificate and accepts this one"
                 );
                 return Ok(other);
             }

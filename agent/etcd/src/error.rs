@@ -246,7 +246,7 @@ fn denied_words(url: &str, words: &str, users: &[EtcdUser]) -> String {
     let Some(EtcdUser { certificate: _, name }) = users.iter().find(|user| !user.name.is_empty()) else {
         return format!(
             "{refused}: it knows its users by client certificates, and none was shown. Have it serve https with \
-             --client-cert-auth, or say `etcdctl auth disable`"
+             --client-cert-auth, or run `etcdctl auth disable`"
         );
     };
     let all: Vec<String> =

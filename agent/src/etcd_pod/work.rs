@@ -136,7 +136,7 @@ pub async fn settle_restore(settings: &SupervisorSettings) {
             Err(AfterStartError::NotRestored | AfterStartError::OtherCluster { .. }) => return,
             Err(error) if error.to_string() != said => {
                 said = error.to_string();
-                tracing::warn!(%error, "what the snapshot brought along is still there");
+                tracing::warn!(%error, "the snapshot's alarms were not cleared");
             }
             Err(_) => {}
         }

@@ -171,7 +171,7 @@ impl StartedUpload {
             Ok((Err(error), _) | (_, Err(error))) => error.to_string(),
             Err(_elapsed) => format!("no answer within {} s", CLEAN_UP.as_secs()),
         };
-        tracing::warn!(key = %key, error = words, "what nobody publishes was left with the store");
+        tracing::warn!(key = %key, error = words, "an unfinished upload stays in the store");
     }
 }
 

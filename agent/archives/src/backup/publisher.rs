@@ -136,7 +136,7 @@ impl<'s> BackupPublisher<'s> {
         let Ok(data) = self.data_key(&manifest.data) else { return };
         let removed = tokio::time::timeout(CLEAN_UP, self.ask("removing the data", || self.store.delete(&data)));
         if !matches!(removed.await, Ok(Ok(()))) {
-            tracing::warn!(backup = %self.backup, %data, "data that nobody publishes stays in the store");
+            tracing::warn!(backup = %self.backup, %data, "data without a manifest stays in the store");
         }
     }
 
@@ -179,7 +179,7 @@ impl<'s> BackupPublisher<'s> {
             && !matches!(error.class(), ErrorClass::Unavailable | ErrorClass::Cancelled)
             && let Err(error) = self.remove_unpublished(manifest).await
         {
-            tracing::warn!(backup = %self.backup, %error, "data that nobody publishes stays in the store");
+            tracing::warn!(backup = %self.backup, %error, "data without a manifest stays in the store");
         }
         error.into()
     }
@@ -242,7 +242,7 @@ impl<'s> BackupPublisher<'s> {
             Ok(Err(error)) => error.to_string(),
             Err(_elapsed) => format!("not done within {} s", SMALL_PATIENCE.as_secs()),
         };
-        tracing::warn!(backup = %self.backup, error = words, "what attempts left stays in the store");
+        tracing::warn!(backup = %self.backup, error = words, "leftovers of failed attempts stay in the store");
     }
 
     fn place(&self) -> ArchiveHandle {

@@ -132,7 +132,7 @@ async fn try_writing(store: &dyn ObjectStore, host: &HostId, is_thorough: bool) 
     match store.begin_upload(&key).await {
         Ok(upload) => {
             if let Err(error) = upload.abort().await {
-                tracing::debug!(%error, "a test upload could not be aborted; it is left to the bucket's lifecycle rules");
+                tracing::debug!(%error, "a test upload could not be aborted; it is left to lifecycle rules");
             }
         }
         // That is for the next backup to say: there may be room by then.

@@ -54,7 +54,7 @@ impl ExecutorProgress {
     pub fn write(&self, root: &Path) {
         let text = serde_json::to_vec_pretty(self).unwrap_or_default();
         if let Err(error) = crashsafe::replace_file(&root.join(PROGRESS), &text, 0o600) {
-            tracing::warn!(%error, "what is done cannot be shown");
+            tracing::warn!(%error, "the restore's progress cannot be written");
         }
     }
 }
@@ -140,7 +140,7 @@ impl AdministratorChannel for HostAdministratorChannel {
                     Record::Resumed => {
                         self.answer(SURRENDER);
                         if let Err(error) = ManualDecision::of(&self.root).forget() {
-                            tracing::warn!(%error, "what was brought by hand is still there");
+                            tracing::warn!(%error, "files of a manual decision were not removed");
                         }
                     }
                     _ => {}

@@ -215,7 +215,7 @@ fn delete_archive_works_whatever_the_policy_says_but_not_against_a_pin() {
     assert_eq!(step(&mut observed, 30), (vec![], Some((Task::Pin, 3))));
     answer(&mut observed, pin(None));
     assert_eq!(step(&mut observed, 40), (vec![], None), "what was refused does not come true");
-    assert!(message(&observed, "Ready").unwrap().contains("set it anew once these words are gone"));
+    assert!(message(&observed, "Ready").unwrap().contains("set it again once this message is gone"));
     assert!(!crate::retention::is_deletion_requested(&observed.backup), "nor for the agent");
     annotate(&mut observed, label::DELETE_ARCHIVE, None);
     step(&mut observed, 50);

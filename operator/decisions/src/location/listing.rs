@@ -79,7 +79,7 @@ fn note_of(report: &CatalogReport) -> Option<String> {
     });
     let lost = (report.has_more && !report.missing.is_empty()).then(|| {
         format!(
-            "{} backups and more have no archive here any more; every minute some are told of: was the bucket \
+            "{} backups and more have no archive here any more; some are marked every minute: was the bucket \
              emptied, or is another prefix set?",
             report.missing.len()
         )
@@ -121,10 +121,8 @@ pub(super) fn imports_event(before: &EtcdBackupLocationStatus) -> Option<EventDr
     let report = answer.catalog.as_ref().filter(|report| report.imported > 0)?;
     let is_news = before.catalog.as_ref().is_none_or(|pass| pass.pass_id != report.pass_id);
     is_news.then(|| {
-        let note = format!(
-            "{} archives that no EtcdBackup told of were found in the location and have one now",
-            report.imported
-        );
+        let note =
+            format!("{} archives without an EtcdBackup were found in the location and have one now", report.imported);
         EventDraft::new(EventReason::BackupImported, note)
     })
 }

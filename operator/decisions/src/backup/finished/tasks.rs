@@ -133,8 +133,8 @@ impl FinishedBackupEvaluation<'_> {
         }
         if self.status.deletion_refused.is_some() {
             let words = format!(
-                "nothing was deleted: the backup was pinned when the annotation {} was set; to delete it now, remove \
-                 that annotation, and set it anew once these words are gone",
+                "nothing was deleted: the backup was pinned when the annotation {} was set; to delete it now, \
+                 remove that annotation, and set it again once this message is gone",
                 label::DELETE_ARCHIVE
             );
             self.note(None, words);
