@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
 use jiff::Timestamp;
+use lifeboat_archives::archive::read::ArchiveReadError;
 use lifeboat_archives::archives::{
-    ArchiveError, ArchiveSelector, FetchTarget, FetchedArchive, IdentityArguments, fetch_archive,
+    ArchiveError, ArchiveSelector, FetchError, FetchTarget, FetchedArchive, IdentityArguments, fetch_archive,
 };
 use lifeboat_archives::partial_file::{PartialFile, PartialFileError};
 use lifeboat_crds::manifest::Manifest;
@@ -218,10 +219,11 @@ fn find_api_server(given: Option<&Path>, running: Option<&RunningApiServer>) -> 
         (Some(path), _) if !path.is_file() => {
             Err(CommandError::Refused(format!("--kube-apiserver: there is no file {}", path.display())))
         }
-        (Some(path), _) => Ok(path.to_owned()),
+        // A bare name would be looked for in the search path.
+        (Some(path), _) => Ok(Path::new(".").join(path)),
         (None, Some(running)) => Ok(running.program.clone()),
         (None, None) => Err(CommandError::Refused(
-            "no kube-apiserver runs here whose program could read the backup: say --kube-apiserver FILE. Its image \
+            "no kube-apiserver runs here from a file that only root can change: say --kube-apiserver FILE. Its image \
              holds it: `ctr -n k8s.io images mount registry.k8s.io/kube-apiserver:VERSION /mnt`, then \
              /mnt/usr/local/bin/kube-apiserver"
                 .to_owned(),
@@ -245,6 +247,7 @@ fn read_encryption(given: Option<&Path>, running: Option<&RunningApiServer>) -> 
 /// etcd and the tool that makes its data.
 fn find_etcd(arguments: &OpenArguments, version: Option<EtcdMinorVersion>) -> Result<(PathBuf, PathBuf), CommandError> {
     if let Some(etcd) = &arguments.etcd {
+        let etcd = &Path::new(".").join(etcd);
         let tool = etcd.with_file_name("etcdutl");
         let version = ask_version(etcd, &["--version"]);
         return match version.filter(|_| tool.is_file()) {
@@ -266,8 +269,8 @@ fn check_host(directory: &Path, size: u64) -> Result<(), String> {
     let needed = space.needed_for(size.saturating_mul(2) + MORE_ROOM);
     if space.available < needed {
         return Err(format!(
-            "the file system of {} has {} MiB free, and the backup needs {} MiB for a while: make room, or say \
-             --state-dir",
+            "the file system of {} has {} MiB free, and the backup needs {} MiB for a while: make room, or open it \
+             on another master or with another --state-dir",
             directory.display(),
             space.available >> 20,
             needed >> 20,
@@ -301,8 +304,24 @@ async fn place_snapshot(
             .map_err(ArchiveError::Refused)?;
         Ok(FetchTarget::new(&snapshot, manifest)?.temporary())
     };
-    let FetchedArchive { found, facts, file } = fetch_archive(which, &arguments.unlock, target, cancel).await?;
+    let FetchedArchive { found, facts, file } =
+        fetch_archive(which, &arguments.unlock, target, cancel).await.map_err(explain_fetch)?;
     Ok(PlacedSnapshot { name: found.manifest.backup_id.to_string(), proven: proven_snapshot(&file, facts)? })
+}
+
+/// Adds what to do, for somebody who may sit at a laptop.
+fn explain_fetch(error: ArchiveError) -> CommandError {
+    use ArchiveReadError::{Corrupt, Mismatch, Snapshot};
+    match &error {
+        ArchiveError::Fetch(FetchError::Read(Corrupt(_) | Mismatch(_) | Snapshot(_))) => {
+            CommandError::Failed(format!("{error}. Nothing of it can be trusted: open another backup"))
+        }
+        // Through an agent, its path is not the one that the person typed.
+        ArchiveError::Fetch(FetchError::Identity { path: _, source }) => {
+            CommandError::Refused(format!("the file of --identity cannot be used: {source}"))
+        }
+        _ => error.into(),
+    }
 }
 
 async fn copy_file(file: &Path, snapshot: PathBuf, cancel: &CancellationToken) -> Result<PlacedSnapshot, CommandError> {

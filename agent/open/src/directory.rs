@@ -31,6 +31,9 @@ impl OpenedDirectory {
     /// Makes one below `parent`, and takes away what earlier ones left there.
     pub fn make(parent: &Path) -> io::Result<Self> {
         make_private_directory(parent).map_err(io::Error::other)?;
+        // Until the new directory is locked, another opening would take it for a remnant.
+        let making = File::open(parent)?;
+        making.lock()?;
         remove_remnants(parent)?;
         let path = parent.join(format!("{:08x}", rand::random::<u32>()));
         let remover = own_command(REMOVE_AFTERWARDS)?
@@ -81,9 +84,19 @@ pub fn remove_afterwards(directory: &Path) -> io::Result<()> {
 /// Removes directories that nobody holds.
 fn remove_remnants(parent: &Path) -> io::Result<()> {
     for entry in fs::read_dir(parent)?.flatten() {
+        // People name any directory as --state-dir, and may have an `opened` of their own in it.
+        let name = entry.file_name();
+        let is_ours = name.len() == 8 && name.as_encoded_bytes().iter().all(u8::is_ascii_hexdigit);
+        if !is_ours || !entry.path().is_dir() {
+            continue;
+        }
         let Ok(directory) = File::open(entry.path()) else { continue };
         match directory.try_lock() {
-            Ok(()) => fs::remove_dir_all(entry.path())?,
+            Ok(()) => match fs::remove_dir_all(entry.path()) {
+                // The remover of a process that was just killed may be quicker.
+                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+                Ok(()) | Err(_) => {}
+            },
             Err(TryLockError::WouldBlock) => {}
             Err(TryLockError::Error(error)) => return Err(error),
         }
@@ -98,14 +111,14 @@ mod tests {
     #[test]
     fn what_nobody_holds_is_removed_and_nothing_else() {
         let dir = tempfile::tempdir().unwrap();
-        let [held, left] = ["held", "left"].map(|name| dir.path().join(name));
-        for directory in [&held, &left] {
+        let [held, left, foreign] = ["0000aaaa", "0000bbbb", "letters"].map(|name| dir.path().join(name));
+        for directory in [&held, &left, &foreign] {
             fs::create_dir(directory).unwrap();
             fs::write(directory.join("snapshot.db"), "x").unwrap();
         }
         let lock = File::open(&held).unwrap();
         lock.lock().unwrap();
         remove_remnants(dir.path()).unwrap();
-        assert!(held.join("snapshot.db").exists() && !left.exists());
+        assert!(held.join("snapshot.db").exists() && foreign.exists() && !left.exists());
     }
 }

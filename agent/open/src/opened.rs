@@ -14,6 +14,7 @@ use lifeboat_etcd::quota::reclaim_space;
 use lifeboat_master::data_volume::layout::PRIVATE;
 use lifeboat_master::host::child::child_command;
 use lifeboat_master::host::crashsafe::{FileWriteError, remove_file, replace_file};
+use lifeboat_master::host::space::read_space;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 
@@ -34,6 +35,8 @@ const LOOK_AGAIN: Duration = Duration::from_millis(100);
 /// Longest start of a server, and for each MiB of the snapshot as much more.
 const STARTS_WITHIN: Duration = Duration::from_secs(120);
 const LONGER_PER_MIB: Duration = Duration::from_millis(100);
+/// With less a disk counts as full: etcd takes as much at once for a file of its log.
+const LEAST_ROOM: u64 = 64 << 20;
 
 /// Programs of the versions that can read the backup.
 #[derive(Clone, Debug)]
@@ -81,7 +84,7 @@ pub enum OpenError {
     Late { program: &'static str, within: Duration, words: String },
     #[error("the API server of the copy cannot be told to answer by itself alone: {0}")]
     Prepare(#[from] kube::Error),
-    #[error("no way into the backup can be opened on 127.0.0.1: {0}")]
+    #[error("no way into the backup can be opened on 127.0.0.1: {0}; say another --port, or none")]
     Listen(io::Error),
     #[error("stopped before the backup was open")]
     Stopped,
@@ -112,7 +115,7 @@ pub struct OpenedBackup {
     // In this order: the servers end before the directory is removed.
     servers: CopyServers,
     network: LoopbackNetwork,
-    _directory: OpenedDirectory,
+    directory: OpenedDirectory,
 }
 
 #[derive(Debug)]
@@ -139,9 +142,10 @@ impl OpenedBackup {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await.map_err(OpenError::Listen)?;
         let port = listener.local_addr().map_err(OpenError::Listen)?.port();
         let place = directory.path().to_owned();
-        write_files(&place, &certificates, settings.encryption.as_deref())?;
+        let explain = |error| explain_full_disk(error, &place);
+        write_files(&place, &certificates, settings.encryption.as_deref()).map_err(|error| explain(error.into()))?;
         let size = std::fs::metadata(place.join(SNAPSHOT)).map_or(0, |metadata| metadata.len());
-        unless_stopped(stop, unpack(&programs.restore_tool, &place)).await?;
+        unless_stopped(stop, unpack(&programs.restore_tool, &place)).await.map_err(explain)?;
         let start = CopyStart {
             within: STARTS_WITHIN + LONGER_PER_MIB * u32::try_from(size >> 20).unwrap_or(u32::MAX),
             quota: size.saturating_mul(2) + (1 << 30),
@@ -152,13 +156,13 @@ impl OpenedBackup {
         };
         let stopped = stop.clone();
         let started = network.run(async move || unless_stopped(&stopped, start.run()).await);
-        let servers = started.await.map_err(OpenError::Network)??;
+        let servers = started.await.map_err(OpenError::Network)?.map_err(explain)?;
         let reader = kubeconfig(&name, port, &certificates.authority, &certificates.reader);
         let kubeconfig = place.join(KUBECONFIG);
         let text = serde_norway::to_string(&reader).unwrap_or_else(|_| reader.to_string());
-        replace_file(&kubeconfig, text.as_bytes(), PRIVATE)?;
+        replace_file(&kubeconfig, text.as_bytes(), PRIVATE).map_err(|error| explain(error.into()))?;
         let closes = Instant::now() + lifetime;
-        Ok(Self { kubeconfig, port, closes, listener, servers, network, _directory: directory })
+        Ok(Self { kubeconfig, port, closes, listener, servers, network, directory })
     }
 
     /// Lets readers in until it is closed.
@@ -168,16 +172,40 @@ impl OpenedBackup {
         let mut look = tokio::time::interval(LOOK_AGAIN * 10);
         loop {
             tokio::select! {
+                // Ctrl-C at a terminal ends the servers too.
+                biased;
                 () = stop.cancelled() => return Ok(CloseReason::Asked),
                 () = &mut expiry => return Ok(CloseReason::Expired),
                 _ = look.tick() => if let Some(words) = self.servers.end() {
-                    return Err(OpenError::Ended(words));
+                    return Err(explain_full_disk(OpenError::Ended(words), self.directory.path()));
                 },
                 accepted = self.listener.accept() => if let Ok((reader, _)) = accepted {
                     tokio::spawn(relay(reader, self.network.clone()));
                 },
             }
         }
+    }
+}
+
+/// On a full disk servers cannot even log why they end.
+fn explain_full_disk(error: OpenError, place: &Path) -> OpenError {
+    let is_full = read_space(place).is_ok_and(|space| space.available < LEAST_ROOM);
+    if !is_full || matches!(error, OpenError::Stopped) {
+        return error;
+    }
+    OpenError::Ended(format!(
+        "the disk of {} ran full, and the copy is removed: make room, or open the backup on another master or with \
+         another --state-dir ({error})",
+        place.parent().unwrap_or(place).display()
+    ))
+}
+
+/// An answer of `/readyz` in one line, without the dozens of checks that pass.
+fn failed_checks(answer: &str) -> String {
+    let failed = answer.lines().filter_map(|line| line.strip_prefix("[-]")?.split(' ').next());
+    match failed.collect::<Vec<_>>().as_slice() {
+        [] => answer.lines().next().unwrap_or_default().to_owned(),
+        checks => format!("it waits for {}", checks.join(", ")),
     }
 }
 
@@ -280,7 +308,7 @@ impl CopyStart {
         let client = self.preparing_client().await?;
         let is_ready = async || {
             let request = http::Request::get("/readyz").body(Vec::new()).map_err(|error| error.to_string())?;
-            client.request_text(request).await.map_err(|error| error.to_string())
+            client.request_text(request).await.map_err(|error| failed_checks(&error.to_string()))
         };
         self.await_server("kube-apiserver", &mut api_server, is_ready).await?;
         prepare(&client).await?;

@@ -2,15 +2,20 @@
 
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
+use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Child, Command, Stdio};
 
 use lifeboat_master::host::child::child_command;
+use rustix::process::Signal;
 
 /// Bytes at the end of a log that are looked through for why a server ended.
 const LOG_TAIL: i64 = 64 << 10;
 /// What the kernel is told: where memory runs out, this goes first, and no server of the master.
 const FIRST_TO_GO: &str = "1000";
+/// How an API server refuses flags that it took over from the master's, which is of another version.
+const UNKNOWN_SETTING: [&str; 5] =
+    ["feature gate", "emulation version", "unknown flag: --", "unknown api groups", "has not been registered"];
 
 /// A server that runs.
 #[derive(Debug)]
@@ -40,7 +45,15 @@ impl CopyServer {
     /// That it ended, in words, if it did.
     pub fn end(&mut self) -> Option<String> {
         let status = self.child.try_wait().ok().flatten()?;
-        Some(format!("{} ended ({}): {}", self.name, ending(status), self.last_words()))
+        // Its log then ends with whatever it happened to say.
+        if status.signal() == Some(Signal::KILL.as_raw()) {
+            return Some(format!(
+                "{} of the copy was killed, as programs are when memory runs out: open the backup again, on a host \
+                 with more memory if this repeats",
+                self.name
+            ));
+        }
+        Some(format!("{} ended ({status}): {}", self.name, self.last_words()))
     }
 
     /// The last complaint in its log.
@@ -65,14 +78,6 @@ impl Drop for CopyServer {
     }
 }
 
-fn ending(status: ExitStatus) -> String {
-    use std::os::unix::process::ExitStatusExt;
-    match status.signal() {
-        Some(9) => "killed, as programs are when memory runs out".to_owned(),
-        Some(_) | None => status.to_string(),
-    }
-}
-
 /// What a log of a server in Go says of why it ended.
 fn complaint(log: &str) -> String {
     const HIDDEN: [&str; 2] = ["identity transformer tried to read encrypted data", "no matching prefix found"];
@@ -86,13 +91,31 @@ fn complaint(log: &str) -> String {
         is_klog || ["\"fatal\"", "\"panic\"", "\"error\"", "rror: "].iter().any(|word| line.contains(word))
     };
     let lines = || log.lines().rev().filter(|line| !line.trim().is_empty());
-    lines()
-        .find(|line| line.contains("\"command failed\""))
-        .or_else(|| lines().find(is_complaint))
-        .or_else(|| lines().next())
-        .unwrap_or("it said nothing")
-        .trim()
-        .to_owned()
+    let fatal = lines().find(|line| line.contains("\"command failed\""));
+    if fatal.is_none()
+        && let Some((kind, version)) = lines().find_map(unknown_version)
+    {
+        return format!(
+            "the backup holds a {kind} stored as {version}, which this version of Kubernetes cannot read: run \
+             `lifeboat backup open` with the --kube-apiserver of the version that wrote the backup"
+        );
+    }
+    let line = fatal.or_else(|| lines().find(is_complaint)).or_else(|| lines().next());
+    let line = line.unwrap_or("it said nothing").trim();
+    if UNKNOWN_SETTING.iter().any(|words| line.contains(words)) {
+        return format!(
+            "it does not know a setting of the API server that runs here: open the backup on a host where none runs \
+             ({line})"
+        );
+    }
+    line.to_owned()
+}
+
+/// Kind and API version of a stored object that an API server complains it cannot decode.
+fn unknown_version(line: &str) -> Option<(&str, &str)> {
+    let (kind, rest) = line.split_once("no kind ")?.1.split_once(" is registered for version ")?;
+    let quotes = ['"', '\\'];
+    Some((kind.trim_matches(quotes), rest.split(' ').next()?.trim_matches(quotes)))
 }
 
 #[cfg(test)]
@@ -106,6 +129,8 @@ mod tests {
         assert!(complaint(log).ends_with("err=\"unknown flag\""));
         assert_eq!(complaint("I1224 fine\nW1224 less so\n\n"), "W1224 less so");
         assert_eq!(complaint(""), "it said nothing");
+        let old = r#"E1224 1 r.go:2] err="no kind \"Job\" is registered for version \"batch/v2\" in scheme""#;
+        assert!(complaint(old).contains("a Job stored as batch/v2, which"));
         let encrypted = "E1224 07:00:01.1 1 c.go:1] identity transformer tried to read encrypted data\nI1224 x\n";
         assert!(complaint(encrypted).contains("--encryption-provider-config"));
     }
