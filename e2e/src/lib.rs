@@ -13,6 +13,7 @@ pub mod kstatus;
 pub mod manifests;
 pub mod masters;
 pub mod pages;
+pub mod plugin_user;
 pub mod requests;
 pub mod restores;
 pub mod runs;

@@ -2,84 +2,21 @@
 //! rights, with those of somebody who may only look, and with none.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stdout)]
 
-use std::os::unix::fs::symlink;
-use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use lifeboat_e2e::cluster::{ClusterSetup, TestCluster, is_condition};
 use lifeboat_e2e::manifests::schedule;
-use lifeboat_e2e::masters::{BuildKind, MasterCommandOutput};
+use lifeboat_e2e::plugin_user::{PluginUser, register_agents};
 use lifeboat_e2e::stock_tools::run;
 use lifeboat_e2e::wait::eventually;
-use lifeboat_testbed::{Binaries, EtcdLine, KubeletFront, TestbedOptions};
+use lifeboat_testbed::TestbedOptions;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, BufReader};
-use tokio::process::{Child, Command};
+use tokio::process::Child;
 
 const MINUTE: Duration = Duration::from_secs(60);
-
-/// Somebody at a laptop, with kubectl and the plugin in the search path.
-struct PluginUser<'c> {
-    cluster: &'c TestCluster,
-    kubeconfig: PathBuf,
-    programs: PathBuf,
-}
-
-impl<'c> PluginUser<'c> {
-    fn new(cluster: &'c TestCluster, kubeconfig: &Path) -> Result<Self> {
-        let programs = cluster.bed.dir().join("laptop");
-        if !programs.exists() {
-            std::fs::create_dir(&programs)?;
-            // It is for laptops, and not among what is put on masters.
-            let plugin = BuildKind::WithCrashPoints.program("kubectl-lifeboat")?;
-            symlink(&plugin, programs.join("kubectl-lifeboat"))?;
-            symlink(&plugin, programs.join("kubectl_complete-lifeboat"))?;
-            symlink(Binaries::locate(EtcdLine::V3_6)?.program("kubectl"), programs.join("kubectl"))?;
-        }
-        Ok(Self { cluster, kubeconfig: kubeconfig.to_owned(), programs })
-    }
-
-    /// An account with the rights of a role in Lifeboat's namespace, or with none.
-    async fn account(cluster: &'c TestCluster, name: &str, role: Option<&str>) -> Result<Self> {
-        cluster.kubectl(&["create", "serviceaccount", name]).await?;
-        if let Some(role) = role {
-            let (role, account) =
-                (format!("--clusterrole={role}"), format!("--serviceaccount={}:{name}", cluster.namespace));
-            cluster.kubectl(&["create", "rolebinding", name, &role, &account]).await?;
-        }
-        let token = cluster.bed.token(name, &cluster.namespace, None).await?;
-        let kubeconfig = cluster.bed.dir().join(format!("{name}.kubeconfig"));
-        cluster.bed.write_kubeconfig(&token, &kubeconfig, None)?;
-        Self::new(cluster, &kubeconfig)
-    }
-
-    fn command(&self, words: &[&str]) -> Command {
-        let mut command = Command::new(self.programs.join("kubectl"));
-        command.args(words).env("PATH", &self.programs).env("KUBECONFIG", &self.kubeconfig);
-        command.current_dir(self.cluster.bed.dir()).stdin(Stdio::null()).kill_on_drop(true);
-        command
-    }
-
-    async fn kubectl(&self, words: &[&str]) -> Result<MasterCommandOutput> {
-        let output = self.command(words).output().await?;
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        let said = MasterCommandOutput {
-            code: output.status.code().unwrap_or(-1),
-            out: text(&output.stdout),
-            err: text(&output.stderr),
-        };
-        println!("$ kubectl {}\n{}{}[{}]", words.join(" "), said.out, said.err, said.code);
-        Ok(said)
-    }
-
-    /// `kubectl lifeboat …`, which must end with this code and say these words.
-    async fn lifeboat(&self, line: &str, code: i32, words: &[&str]) -> Result<MasterCommandOutput> {
-        let all: Vec<&str> = std::iter::once("lifeboat").chain(line.split_whitespace()).collect();
-        self.kubectl(&all).await?.ended(code, words).with_context(|| line.to_owned())
-    }
-}
 
 async fn an_administrator_backs_up_and_keeps(cluster: &TestCluster, admin: &PluginUser<'_>) -> Result<String> {
     admin.lifeboat("status", 1, &["NOT WELL", "there is no schedule", "there is no location"]).await?;
@@ -200,24 +137,6 @@ async fn a_missing_right_is_named(cluster: &TestCluster, backup: &str) -> Result
         viewer.lifeboat(&line, 1, &["missing right: patch", "lifeboat-edit has it"]).await?;
     }
     Ok(())
-}
-
-/// What the chart's DaemonSet makes of an agent that runs without one here.
-async fn register_agents(cluster: &TestCluster) -> Result<Vec<KubeletFront>> {
-    let mut kubelets = Vec::new();
-    for node in cluster.bed.nodes() {
-        let name = format!("lifeboat-agent-{}", node.name);
-        let labels = json!({"app.kubernetes.io/part-of": "lifeboat", "app.kubernetes.io/component": "agent"});
-        cluster
-            .apply(&json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "labels": labels},
-                "spec": {"nodeName": node.name, "hostNetwork": true, "containers": [{"name": "agent",
-                    "image": "agent"}]}}))
-            .await?;
-        let runs = r#"{"status": {"phase": "Running"}}"#;
-        cluster.kubectl(&["patch", "pod", &name, "--subresource=status", "--type=merge", "-p", runs]).await?;
-        kubelets.push(cluster.bed.kubelet_front(node).await?);
-    }
-    Ok(kubelets)
 }
 
 /// Backs up now, and gives the name of what was made.
