@@ -12,8 +12,9 @@ WORKDIR /src
 COPY . .
 # `.git` is not part of the context; the binaries say what they are all the same.
 ARG COMMIT=unknown
-ARG TARGET=x86_64-unknown-linux-gnu
-RUN LIFEBOAT_GIT_COMMIT=$COMMIT RUSTFLAGS="-C target-feature=+crt-static" \
+ARG TARGET
+RUN TARGET=${TARGET:-$(uname -m)-unknown-linux-gnu} \
+    && LIFEBOAT_GIT_COMMIT=$COMMIT RUSTFLAGS="-C target-feature=+crt-static" \
     cargo build --release --locked --target $TARGET -p lifeboat-operator -p lifeboat-agent \
     && install -D -m 0755 target/$TARGET/release/lifeboat-operator /operator/usr/local/bin/lifeboat-operator \
     && install -D -m 0755 target/$TARGET/release/lifeboat /agent/usr/local/bin/lifeboat

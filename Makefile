@@ -36,6 +36,12 @@ check: deps ## formatting and lints
 	cargo fmt --all -- --check
 	cargo clippy --workspace --all-targets --locked -- -D warnings
 
+.PHONY: check-plugin
+check-plugin: ## type-checks the plugin for macOS and Windows
+	for target in aarch64-apple-darwin x86_64-pc-windows-gnu; do \
+	  hack/cross.sh $$target check --locked --profile demo-programs -p lifeboat-plugin || exit 1; \
+	done
+
 .PHONY: unit
 unit: deps ## the tests that need no other program
 	cargo test --workspace --exclude lifeboat-e2e --exclude lifeboat-testbed --locked --lib --bins
@@ -55,8 +61,7 @@ dist: deps ## static binaries, with the commit in their version
 
 .PHONY: images
 images: dist ## the two images as reproducible archives in target/images
-	@hack/build-tools.sh etcd-3.5 etcd-3.6 etcd-3.7
-	@hack/images.sh
+	@LIFEBOAT_TARGET=$(TARGET) hack/release.sh images
 
 .PHONY: release-programs
 release-programs: dist
@@ -71,6 +76,11 @@ release-test: tools ## installs from the files of `make release`, and backs up w
 	@hack/build-tools.sh crane
 	cargo build --workspace --all-targets --locked
 	@hack/release-test.sh
+
+.PHONY: arm64-test
+arm64-test: tools ## builds programs and images for arm64, and backs up with them under emulation
+	$(MAKE) release-programs TARGET=aarch64-unknown-linux-gnu
+	@hack/arm64-test.sh
 
 .PHONY: publish
 publish: release-programs ## images and charts into a registry of yours: REGISTRY=registry.internal/lifeboat
@@ -96,6 +106,7 @@ restore-matrix: tools $(if $(filter $(DIST),$(BIN_DIR)),dist) ## restores with s
 .PHONY: cases
 cases: tools $(if $(filter $(DIST),$(BIN_DIR)),dist) ## masters, files and settings as people have them, each put to the product on real components (e2e/tests/cases_*.rs)
 	@hack/stores.sh install
+	@hack/older-kubernetes.sh
 	LIFEBOAT_BIN_DIR=$(abspath $(BIN_DIR)) hack/process-tier.sh $(patsubst e2e/tests/%.rs,%,$(wildcard e2e/tests/cases_*.rs))
 
 .PHONY: examples

@@ -3,7 +3,7 @@
 #
 #   hack/cross.sh TARGET COMMAND [ARGUMENT…]    such as: aarch64-unknown-linux-gnu build --release -p lifeboat-agent
 #
-# For Linux. `run` and `test` run what was built by qemu.
+# For Linux, `run` and `test` run what was built by qemu. For macOS and Windows there is `check` alone.
 #
 # A standard library that the compiler lacks comes by rustup. Where micromamba is installed, it is compiled from conda-forge's sources instead.
 set -euo pipefail
@@ -19,9 +19,14 @@ processor=${target%%-*}
 case $target in
   x86_64-unknown-linux-gnu) hack/install-deps.sh gcc-x86-64-linux-gnu libc6-dev-amd64-cross qemu-user ;;
   aarch64-unknown-linux-gnu) hack/install-deps.sh gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user ;;
+  *-apple-darwin | *-pc-windows-gnu)
+    [ "$command" = check ] || { echo "cross: programs for $target are built there; here there is only 'check'" >&2; exit 2; }
+    # Nothing is linked, so the C of dependencies needs no compiler and no SDK.
+    export "CC_${target//-/_}=true" "AR_${target//-/_}=true"
+    ;;
   *) echo "cross: $target is not among those that Lifeboat is made for" >&2; exit 2 ;;
 esac
-export "CARGO_TARGET_${in_variables}_LINKER=$processor-linux-gnu-gcc" \
+[[ $target != *-linux-* ]] || export "CARGO_TARGET_${in_variables}_LINKER=$processor-linux-gnu-gcc" \
   "CARGO_TARGET_${in_variables}_RUNNER=qemu-$processor -L /usr/$processor-linux-gnu"
 
 if [ ! -d "$(rustc --print target-libdir --target "$target")" ]; then

@@ -5,7 +5,7 @@
 #   hack/process-tier.sh [PROGRAM…]     all of e2e/tests and of the testbed but cases_*, which `make cases` runs; or some of e2e/tests
 set -uo pipefail
 cd "$(dirname "$0")/.."
-export LIFEBOAT_BIN_DIR=${LIFEBOAT_BIN_DIR:-$PWD/target/x86_64-unknown-linux-gnu/release}
+export LIFEBOAT_BIN_DIR=${LIFEBOAT_BIN_DIR:-$PWD/target/$(uname -m)-unknown-linux-gnu/release}
 lanes=${LIFEBOAT_LANES:-2}
 logs=$(mktemp -d)
 trap 'rm -rf "$logs"' EXIT

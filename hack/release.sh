@@ -3,6 +3,7 @@
 # commands, and then publishes all.
 #
 #   hack/release.sh programs     images and archives of what `make dist` built
+#   hack/release.sh images       the images alone, with etcd's tools for their kind of machine, in target/images*
 #   hack/release.sh plugin       the archive of the kubectl plugin alone, on Linux, macOS and Windows
 #   hack/release.sh charts       the charts
 #   hack/release.sh manifests    what is the same for all machines: charts, install.yaml, the plugin's manifest, list of parts, checksums
@@ -50,14 +51,19 @@ archive() {
   esac
 }
 
+images() {
+  # Beside each other: links of the same names lead to the tools for each kind of machine.
+  local tools=$testbed
+  [ "$architecture" = "$(go env GOHOSTARCH)" ] || tools=$testbed-$architecture
+  LIFEBOAT_TESTBED=$tools GOARCH=$architecture hack/build-tools.sh etcd-3.5 etcd-3.6 etcd-3.7
+  LIFEBOAT_TARGET=$target LIFEBOAT_BIN_DIR=$bin_dir LIFEBOAT_TESTBED=$tools LIFEBOAT_REGISTRY=$registry hack/images.sh
+}
+
 programs() {
   archive lifeboat
   archive kubectl-lifeboat
-  # Beside each other: links of the same names lead to the tools for each kind of machine.
-  local tools=$testbed file
-  [ "$architecture" = "$(go env GOHOSTARCH)" ] || tools=$testbed-$architecture
-  LIFEBOAT_TESTBED=$tools GOARCH=$architecture hack/build-tools.sh etcd-3.5 etcd-3.6 etcd-3.7
-  LIFEBOAT_TARGET=$target LIFEBOAT_BIN_DIR=$bin_dir LIFEBOAT_TESTBED=$tools LIFEBOAT_REGISTRY=$registry hack/images.sh > "$work/images"
+  images > "$work/images"
+  local file
   while read -r _ file _; do
     gzip --no-name --fast < "$file" > "$dist/$(basename "$file" "-$version.tar")-image_${version}_linux_$architecture.tar.gz"
   done < "$work/images"
@@ -165,6 +171,7 @@ publish() {
 case ${1:-} in
   programs | charts | manifests | publish) mkdir -p $dist && "$1" ;;
   plugin) mkdir -p $dist && archive kubectl-lifeboat ;;
+  images) images ;;
   install) install_manifest ;;
   *) sed -n 's/^#   \(hack\)/\1/p' "$0" >&2; exit 2 ;;
 esac
