@@ -161,6 +161,11 @@ cluster-down: ## ends the cluster and removes its disks
 cluster-test: tools images ## Lifeboat installed by Helm on a new cluster, and its journeys; JOURNEYS="backup …" runs some
 	@hack/cluster.sh test $(JOURNEYS)
 
+.PHONY: rebuild-test
+rebuild-test: tools images ## all masters are lost, and `lifeboat rebuild` builds new ones: under old and new names, killed at every step, from files
+	cargo build --workspace --all-targets --locked
+	@hack/cluster/rebuild-test.sh
+
 .PHONY: deny
 deny: ## licences and sources of dependencies
 	cargo deny --locked check licenses bans sources

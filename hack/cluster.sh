@@ -8,6 +8,7 @@
 #   hack/cluster.sh journey [JOURNEY…]  the same on the cluster that is there
 #   hack/cluster.sh load                Lifeboat's images as they are by now, into the cluster that is there
 #   hack/cluster.sh rebuild MACHINE     wipes a machine other than the first and has it join again
+#   hack/cluster.sh boot MACHINE        a new machine with kubeadm's packages and images; its name ends in -0 to -9, for its address
 #   hack/cluster.sh in MACHINE COMMAND… runs a command in a machine
 #   hack/cluster.sh down                ends it and removes all but what the next one is made from
 #
@@ -49,15 +50,20 @@ kubeadm_on() {
 # own_endpoint MACHINE: from now on its own API server is the control plane to it.
 own_endpoint() { within "$1" sed -i "s/^.* control-plane\$/$(address_of "$1") control-plane/" /etc/hosts; }
 
+boot() {
+  "$here/machine.sh" stop "$1"
+  rm -rf "${disks:?}/$1"
+  "$here/machine.sh" start "$1"
+  import kubernetes "$1"
+  import lifeboat "$1"
+}
+
 rebuild() {
   local first=${machines[0]} machine=$1
   [ "$machine" != "$first" ] || die "$first is what the others join"
   "$here/machine.sh" stop "$machine"
-  rm -rf "${disks:?}/$machine"
   kubectl delete node "$machine" --ignore-not-found > /dev/null
-  "$here/machine.sh" start "$machine"
-  import kubernetes "$machine"
-  import lifeboat "$machine"
+  boot "$machine"
   # What a join needs of them goes away two hours after it was uploaded.
   kubeadm_on "$first" init phase upload-certs --upload-certs
   kubeadm_on "$machine" join
@@ -112,7 +118,7 @@ TEXT
 
 down() {
   local machine
-  for machine in "${machines[@]}"; do "$here/machine.sh" stop "$machine"; done
+  for machine in $({ printf '%s\n' "${machines[@]}"; ls "$disks" 2> /dev/null; } | sort -u); do "$here/machine.sh" stop "$machine"; done
   "$here/store.sh" stop
   ip link delete "$bridge" 2> /dev/null || true
   rm -rf "$disks" "$store" "$kubeconfig" "$kubeconfig.new" "$cluster/outage" "$cluster/approved"
@@ -121,7 +127,7 @@ down() {
 case ${1:-} in
   up | down | load) "$1" ;;
   install) "$here/install.sh" ;;
-  rebuild) rebuild "$2" ;;
+  boot | rebuild) "$1" "$2" ;;
   in) within "${@:2}" ;;
   test | journey) "$here/test.sh" "$@" ;;
   *) sed -n '/^#   hack/s/^# //p' "$0" >&2; exit 2 ;;

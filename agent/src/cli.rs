@@ -15,6 +15,7 @@ use crate::restart_kubelet::RestartKubeletArguments;
 use crate::restore_commands::RestoreCommand;
 use lifeboat_archives::archives::ArchiveCommand;
 use lifeboat_process::version::VERSION;
+use lifeboat_rebuild::RebuildArguments;
 
 /// Backup and restore of the etcd of self-hosted Kubernetes control planes.
 #[derive(Debug, Parser)]
@@ -47,6 +48,10 @@ pub enum LifeboatCommand {
     /// Restore all masters together from a backup in a location. Works without the Kubernetes API.
     #[command(subcommand)]
     Restore(Box<RestoreCommand>),
+    /// Build a master on a bare machine from a backup, when all masters are lost. For clusters of kubeadm.
+    ///
+    /// Shows a plan; --approve carries it out. After any interruption, the same command goes on.
+    Rebuild(Box<RebuildArguments>),
     /// Write the disaster kit: public keys, locations, members, and what to type when everything is gone. No secrets.
     Kit(Box<KitArguments>),
     /// Install or remove Lifeboat's supervisor in etcd's pod.

@@ -23,6 +23,7 @@ use lifeboat_master::node::{LocalMaster, NodeArguments, NodeError};
 use lifeboat_process::version::VERSION;
 use lifeboat_restore::cluster::locations::cached_locations;
 use serde::Serialize;
+use sha2::{Digest, Sha256};
 
 use crate::etcd_commands::{OutputFormat, fetch_cluster_uid, print_report};
 
@@ -90,6 +91,8 @@ pub struct DisasterKit {
     pub time: String,
     /// By which version.
     pub version: String,
+    /// SHA-256 of that program: the one file that a bare machine needs.
+    pub program_sha256: Option<String>,
     /// UID of the cluster's kube-system namespace: what its backups lie under.
     pub cluster: Option<String>,
     /// Version of etcd.
@@ -205,7 +208,19 @@ async fn gather(named: &[PathBuf], node: NodeArguments) -> Result<DisasterKit, K
     members.sort_by(|one, other| one.name.cmp(&other.name));
     let time = whole_seconds(Timestamp::now()).to_string();
     let (version, is_kublr) = (VERSION.to_owned(), node.discovery().platform == Platform::Kublr);
-    Ok(DisasterKit { time, version, cluster, etcd_version, members, public_keys, locations, remarks, is_kublr })
+    let program_sha256 = std::fs::read("/proc/self/exe").ok().map(|program| hex::encode(Sha256::digest(program)));
+    Ok(DisasterKit {
+        time,
+        version,
+        program_sha256,
+        cluster,
+        etcd_version,
+        members,
+        public_keys,
+        locations,
+        remarks,
+        is_kublr,
+    })
 }
 
 /// A location without what opens it.
@@ -279,7 +294,8 @@ mod tests {
         let typed = async || {
             let (ran, kit) = run(home.path(), &[]).await;
             ran.unwrap();
-            ["--manifest-dir /root/manifests", "service kublr start"].map(|words| kit.contains(words))
+            ["rebuild --location offsite.yaml --trust-keys kit.txt --identity KEYFILE --approve", "service kublr start"]
+                .map(|words| kit.contains(words))
         };
         assert_eq!(typed().await, [true, false]);
         std::fs::create_dir_all(home.path().join("etc/kublr")).unwrap();

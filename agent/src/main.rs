@@ -25,6 +25,7 @@ use lifeboat_master::host::keys::{HostKeysError, KeyDirectory};
 use lifeboat_open::directory::remove_afterwards;
 use lifeboat_process::logging::{LogArguments, start_logging};
 use lifeboat_process::signals::stop_on_signal;
+use lifeboat_rebuild::run_rebuild;
 use tokio_util::sync::CancellationToken;
 
 use crate::cli::{BackupCommand, EtcdPodCommand, LifeboatCli, LifeboatCommand};
@@ -64,6 +65,10 @@ fn main() -> ExitCode {
         },
         LifeboatCommand::Etcd(command) => run_on_node(*command),
         LifeboatCommand::Restore(command) => run_restore(*command),
+        LifeboatCommand::Rebuild(arguments) => run_to_end(async |cancel| {
+            let ran = run_rebuild(&arguments, &mut std::io::stdout(), &cancel).await;
+            ran.map_err(|error| (error.exit_code(), error.to_string()))
+        }),
         LifeboatCommand::Kit(arguments) => run_to_end(async |_| {
             let ran = run_kit(*arguments, &mut std::io::stdout()).await;
             ran.map_err(|error| (error.exit_code(), error.to_string()))

@@ -354,6 +354,9 @@ pub struct EtcdBackupStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8), inner(length(max = 64)))]
     pub alarms: Vec<String>,
+    /// The masters' keys and settings in the archive, which `lifeboat rebuild` needs. Absent where that is off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub control_plane: Option<crate::control_plane::ControlPlaneFacts>,
     /// When the first agent began.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start_time: Option<Time>,
@@ -570,4 +573,7 @@ pub struct ArchiveFacts {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8), inner(length(max = 64)))]
     pub alarms: Vec<String>,
+    /// The masters' keys and settings in the archive, which `lifeboat rebuild` needs. Absent where that is off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub control_plane: Option<crate::control_plane::ControlPlaneFacts>,
 }

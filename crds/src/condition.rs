@@ -71,6 +71,8 @@ names! {
         Writable,
         /// The last finished backup of the schedule succeeded.
         LastBackupSucceeded,
+        /// The schedule's newest backup holds all that `lifeboat rebuild` needs.
+        Rebuildable,
         /// The last good backup is younger than the schedule's objective.
         WithinObjective,
         /// The schedule is suspended.
@@ -127,6 +129,8 @@ names! {
         OwnedByAnother,
         /// There is no valid key to encrypt with.
         EncryptionKeyMissing,
+        /// A file of the control plane is not in the archive.
+        FilesMissing,
         /// No etcd member is healthy enough to read.
         NoHealthyMember,
         /// The agent stopped reporting.

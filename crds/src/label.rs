@@ -34,6 +34,9 @@ pub const ALLOW_OTHER_CLUSTER: &str = "etcd.lifeboat.dev/allow-other-cluster";
 /// Annotation on a restore: restore a backup whose manifest no known key signed; the value must be the snapshot's
 /// SHA-256.
 pub const TRUST: &str = "etcd.lifeboat.dev/trust";
+/// Annotation on the Secret of a new installation, `true`: archives hold the control plane's files, unless the agents
+/// are told otherwise.
+pub const CONTROL_PLANE_FILES: &str = "etcd.lifeboat.dev/control-plane-files";
 /// Annotation on a restore that the operator made again after etcd was put back: its restoreId.
 pub const RECREATED: &str = "etcd.lifeboat.dev/recreated";
 /// Annotation on an EtcdMember: the restoreId of the last restore that an EtcdRestore was made again for, so that one

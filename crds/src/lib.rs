@@ -10,6 +10,7 @@
 
 pub mod backup;
 pub mod condition;
+pub mod control_plane;
 pub mod document;
 pub mod event;
 pub mod finding;

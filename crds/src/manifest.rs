@@ -26,6 +26,9 @@ pub struct Manifest {
     pub object: ManifestObject,
     /// The cluster it came from.
     pub cluster: ManifestCluster,
+    /// Keys and settings of the master that it was taken on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub control_plane: Option<crate::control_plane::ManifestControlPlane>,
     /// The snapshot.
     pub snapshot: ManifestSnapshot,
     /// The archive in the store.

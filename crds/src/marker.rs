@@ -33,6 +33,33 @@ pub struct TakenOver {
     pub by: String,
     /// When, by that host's clock.
     pub time: Timestamp,
+    /// Set where `lifeboat rebuild` did it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rebuild: Option<RebuildRecord>,
+}
+
+/// What old masters, and the next rebuild, must know of a control plane that was built again.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RebuildRecord {
+    /// Address and port of the first new API server.
+    pub api_server: String,
+    /// The revision that etcd went on from.
+    pub revision: i64,
+    /// Ids of the hosts that were replaced. No agent makes them owners again.
+    pub replaced_hosts: Vec<String>,
+}
+
+impl OwnerRecord {
+    /// The last take-over, if that was a rebuild.
+    pub fn rebuild(&self) -> Option<&RebuildRecord> {
+        self.taken_over.as_ref()?.rebuild.as_ref()
+    }
+
+    /// Whether a rebuild took this host for gone.
+    pub fn has_replaced(&self, host: &str) -> bool {
+        self.rebuild().is_some_and(|rebuild| rebuild.replaced_hosts.iter().any(|replaced| replaced == host))
+    }
 }
 
 /// `pin.json`: while it is there, no policy deletes the archive.

@@ -239,7 +239,7 @@ pub struct EtcdBackupScheduleStatus {
     /// Generation the operator last saw; -1 before the first time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// Ready, LastBackupSucceeded, WithinObjective, Suspended, Rehearsed.
+    /// Ready, LastBackupSucceeded, Rebuildable, WithinObjective, Suspended, Rehearsed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,

@@ -12,7 +12,6 @@ use lifeboat_testbed::{EtcdLine, TestbedNode, TestbedOptions};
 
 const KUBEADM: &str = include_str!("../../docs/how-to/kubeadm-by-hand.md");
 const ONE_MEMBER: &str = include_str!("../../docs/how-to/one-member.md");
-const ALL_LOST: &str = include_str!("../../docs/how-to/all-masters-lost.md");
 const FILE: &str = "/root/etcd.db";
 const SERVES: Duration = Duration::from_secs(120);
 
@@ -118,7 +117,7 @@ async fn the_pages_for_administrators_do_what_they_say() -> Result<()> {
         std::fs::remove_file(node.path(format!("{FILE}.order")))?;
         empty_volume(node)?;
     }
-    let mut lost = commands(ALL_LOST, "lost, first master");
+    let mut lost = commands(KUBEADM, "lost, first master");
     for (number, node) in masters.nodes().iter().enumerate() {
         let (from, to) =
             (format!("m{number}=https://10.0.1.1{number}:"), format!("{}=https://{}:", node.name, node.ip));

@@ -103,6 +103,29 @@ for unit in as-a-host kubelet; do ln -s "/etc/systemd/system/$unit.service" "$un
 for unit in apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e2scrub_all.timer fstrim.timer \
   console-getty.service getty.target systemd-networkd.service systemd-logind.service; do ln -s /dev/null "$units/$unit"; done
 
+# Last: says that all of this is there.
+finish() { echo "$machine" > "$etc/hostname"; exit; }
+# A machine that knows nothing of the cluster.
+[ -z "${LIFEBOAT_BARE:-}" ] || finish
+
+# --- Secrets are encrypted at rest, and the audit log shows what people and Lifeboat write.
+install -D -m 600 /dev/stdin "$etc/kubernetes/api/encryption.yaml" <<YAML
+apiVersion: apiserver.config.k8s.io/v1
+kind: EncryptionConfiguration
+resources:
+  - resources: [secrets]
+    providers: [{aescbc: {keys: [{name: first, secret: "$(printf the-key-at-rest-of-this-cluster. | base64)"}]}}, {identity: {}}]
+YAML
+cat > "$etc/kubernetes/api/audit.yaml" <<YAML
+apiVersion: audit.k8s.io/v1
+kind: Policy
+omitStages: [RequestReceived]
+rules:
+  - level: Metadata
+    verbs: [create, update, patch, delete, deletecollection]
+    userGroups: ["kubeadm:cluster-admins", "system:serviceaccounts:$namespace"]
+YAML
+
 # --- kubeadm. Token and key are known beforehand, so that a join needs nothing that an init printed; the network is this host's.
 # SystemVerification refuses cgroup v1 (as kubelet does, without failCgroupV1: false). Eviction looks at the host's one disk.
 registration="nodeRegistration:
@@ -127,6 +150,14 @@ kubernetesVersion: $(kubernetes_version)
 controlPlaneEndpoint: control-plane:6443
 networking: {serviceSubnet: 10.96.0.0/16}
 etcd: {local: {imageTag: "$(etcd_version)-0"}}
+apiServer:
+  extraArgs:
+    - {name: encryption-provider-config, value: /etc/kubernetes/api/encryption.yaml}
+    - {name: audit-policy-file, value: /etc/kubernetes/api/audit.yaml}
+    - {name: audit-log-path, value: /var/log/kubernetes/audit.log}
+  extraVolumes:
+    - {name: settings, hostPath: /etc/kubernetes/api, mountPath: /etc/kubernetes/api, readOnly: true}
+    - {name: log, hostPath: /var/log/kubernetes, mountPath: /var/log/kubernetes, pathType: DirectoryOrCreate}
 ---
 apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
@@ -140,9 +171,8 @@ else
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: JoinConfiguration
 discovery: {bootstrapToken: {token: $token, apiServerEndpoint: "control-plane:6443", unsafeSkipCAVerification: true}}
-controlPlane: {localAPIEndpoint: {advertiseAddress: $address}, certificateKey: $certificate_key}
+$([[ $machine == worker-* ]] || echo "controlPlane: {localAPIEndpoint: {advertiseAddress: $address}, certificateKey: $certificate_key}")
 $registration
 YAML
 fi
-# Last: says that all of this is there.
-echo "$machine" > "$etc/hostname"
+finish

@@ -11,6 +11,7 @@ use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::{ObjectMeta, PostParams};
 use kube::{Api, Client};
+use lifeboat_crds::label;
 use lifeboat_crds::signing::{INSTALLATION_SECRET, SIGNING_KEY, SIGNING_PUB, SigningKey, SigningKeyError};
 use lifeboat_process::api_error::describe_api_error;
 use rand::TryRngCore;
@@ -46,11 +47,19 @@ enum SecretCreation {
     Exists,
 }
 
-/// Sees to it that there is a Secret, for as long as this process leads.
-pub async fn keep_installation_key(client: Client, namespace: String, gate: LeadershipGate, drain: CancellationToken) {
+/// Sees to it that there is a Secret, for as long as this process leads. `is_new`: the installation has made no
+/// backup yet. Only then do the masters' keys go into archives unasked. The chart cannot tell: to Argo CD and to
+/// `kubectl apply` every upgrade is an installation.
+pub async fn keep_installation_key(
+    client: Client,
+    namespace: String,
+    is_new: bool,
+    gate: LeadershipGate,
+    drain: CancellationToken,
+) {
     let secrets = Api::namespaced(client, &namespace);
     loop {
-        let pause = if gate.may_write() { try_once(&secrets).await } else { SOON };
+        let pause = if gate.may_write() { try_once(&secrets, is_new).await } else { SOON };
         tokio::select! {
             () = drain.cancelled() => return,
             () = tokio::time::sleep(pause) => {}
@@ -58,8 +67,8 @@ pub async fn keep_installation_key(client: Client, namespace: String, gate: Lead
     }
 }
 
-async fn try_once(secrets: &Api<Secret>) -> Duration {
-    match create(secrets).await {
+async fn try_once(secrets: &Api<Secret>, is_new: bool) -> Duration {
+    match create(secrets, is_new).await {
         Ok(SecretCreation::Made) => {
             tracing::info!("a signing key was made for this installation, Secret {INSTALLATION_SECRET}");
             EVERY
@@ -73,8 +82,8 @@ async fn try_once(secrets: &Api<Secret>) -> Duration {
     }
 }
 
-async fn create(secrets: &Api<Secret>) -> Result<SecretCreation, InstallationError> {
-    let secret = installation_secret(&draw_key()?)?;
+async fn create(secrets: &Api<Secret>, is_new: bool) -> Result<SecretCreation, InstallationError> {
+    let secret = installation_secret(&draw_key()?, is_new)?;
     let created = timeout(CALL_TIMEOUT, secrets.create(&PostParams::default(), &secret)).await;
     match created.map_err(|_elapsed| InstallationError::TimedOut)? {
         Ok(_) => Ok(SecretCreation::Made),
@@ -91,13 +100,14 @@ fn draw_key() -> Result<SigningKey, InstallationError> {
 }
 
 /// Immutable: a key that is edited would look to every host like another installation's.
-fn installation_secret(key: &SigningKey) -> Result<Secret, SigningKeyError> {
+fn installation_secret(key: &SigningKey, is_new: bool) -> Result<Secret, SigningKeyError> {
     let data = [(SIGNING_KEY, key.to_pem()?), (SIGNING_PUB, key.public().to_pem()?)];
     let labels = [("app.kubernetes.io/name", "lifeboat"), ("app.kubernetes.io/managed-by", "lifeboat-operator")];
     Ok(Secret {
         metadata: ObjectMeta {
             name: Some(INSTALLATION_SECRET.to_owned()),
             labels: Some(labels.map(|(name, value)| (name.to_owned(), value.to_owned())).into()),
+            annotations: is_new.then(|| [(label::CONTROL_PLANE_FILES.to_owned(), "true".to_owned())].into()),
             ..ObjectMeta::default()
         },
         type_: Some("Opaque".to_owned()),
@@ -132,7 +142,8 @@ mod tests {
             server.expect("POST", PATH).await.refuse(403, "Forbidden", "secrets is forbidden");
             body
         };
-        let tries = async { [create(&secrets).await, create(&secrets).await, create(&secrets).await] };
+        let tries =
+            async { [create(&secrets, true).await, create(&secrets, true).await, create(&secrets, true).await] };
         let ([made, exists, forbidden], body) = tokio::join!(tries, script);
         assert_eq!((made.unwrap(), exists.unwrap()), (SecretCreation::Made, SecretCreation::Exists));
         assert!(forbidden.unwrap_err().to_string().contains("forbidden"));
@@ -150,9 +161,16 @@ mod tests {
         let (client, server) = MockApiServer::start();
         let drain = CancellationToken::new();
         drain.cancel();
-        let kept = keep_installation_key(client, "lifeboat".into(), LeadershipGate::fixed(false), drain);
+        let kept = keep_installation_key(client, "lifeboat".into(), true, LeadershipGate::fixed(false), drain);
         timeout(Duration::from_secs(2), kept).await.expect("nothing is asked of the API server");
         drop(server);
+    }
+
+    #[test]
+    fn only_a_new_installation_backs_the_masters_keys_up_unasked() {
+        let marks = |is_new| installation_secret(&draw_key().unwrap(), is_new).unwrap().metadata.annotations;
+        assert_eq!(marks(true).unwrap()[label::CONTROL_PLANE_FILES], "true");
+        assert_eq!(marks(false), None);
     }
 
     #[test]

@@ -33,6 +33,11 @@ pub struct GaugeRows {
 /// Every gauge about objects.
 pub fn object_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
     let mut gauges = schedule_gauges(stores);
+    gauges.push(GaugeRows {
+        name: "schedule_rebuildable",
+        help: "Whether the newest backup holds all that `lifeboat rebuild` needs (1) or not (0), with the reason",
+        rows: rebuildable_rows(stores),
+    });
     gauges.extend(backup_gauges(stores));
     gauges.extend(location_gauges(stores));
     gauges.push(GaugeRows {
@@ -123,6 +128,17 @@ fn schedule_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
             GaugeRows { name, help, rows: rows.collect() }
         })
         .collect()
+}
+
+fn rebuildable_rows(stores: &ObjectCaches) -> LabelledValues {
+    let schedules = readable(&stores.schedules);
+    let rows = schedules.iter().filter_map(|guarded| guarded.0.as_ref().ok()).filter_map(|schedule| {
+        let conditions = &schedule.status.as_ref()?.conditions;
+        let reason = find(conditions, ConditionType::Rebuildable)?.reason.clone();
+        let value = truth(conditions, ConditionType::Rebuildable)?;
+        Some((vec![("schedule", schedule.name_any()), ("reason", reason)], value))
+    });
+    rows.collect()
 }
 
 /// How a run stands, from its conditions; `status.phase` is for people and open-ended.

@@ -107,8 +107,9 @@ pub async fn run(config: OperatorConfig) -> Result<(), OperatorError> {
         worker_pod: config.worker_pod,
     });
     let drain = CancellationToken::new();
+    let is_new = context.stores.backups.is_empty();
     let mut controllers = start_controllers(&context, &drain);
-    controllers.spawn(keep_installation_key(client, namespace, gate, drain.clone()));
+    controllers.spawn(keep_installation_key(client, namespace, is_new, gate, drain.clone()));
 
     tokio::select! {
         () = stop.cancelled() => {}

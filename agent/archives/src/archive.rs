@@ -12,6 +12,7 @@ pub mod plain_copy;
 pub mod progress;
 pub mod read;
 pub mod scratch;
+pub mod sealed_files;
 pub mod spool;
 pub mod spool_space;
 pub mod transfer;

@@ -29,7 +29,7 @@ use lifeboat_storage::StoreError;
 use tokio_util::sync::CancellationToken;
 
 use self::change::{DeleteArguments, PinArguments, UnpinArguments, run_delete, run_pin, run_unpin};
-pub use self::cluster_archives::ClusterArchives;
+pub use self::cluster_archives::{ClusterArchives, print_remark};
 #[cfg(any(test, feature = "fixtures"))]
 pub use self::fetch::fetched_manifest;
 pub use self::fetch::{FetchError, FetchOptions, FetchTarget, prove_archive, read_identities};
@@ -40,6 +40,7 @@ pub use self::output::{ArchiveProof, ListedArchive, ShownArchive};
 pub use self::retention::JudgedArchive;
 use self::retention::{RetentionArguments, run_retention};
 use self::trust::TrustArguments;
+pub use self::trust::describe_signature;
 use crate::archive::read::ArchiveReadError;
 use crate::archive_tasks::ArchiveTaskError;
 use crate::location::LocationError;
@@ -131,6 +132,11 @@ impl ArchiveLocationArguments {
     /// The location, as its file describes it.
     pub fn described(&self) -> Result<LocationFile, LocationFileError> {
         LocationFile::read_named(&self.location, self.name.as_deref())
+    }
+
+    /// Whether `--trust-keys` was given.
+    pub const fn names_trusted_keys(&self) -> bool {
+        !self.trust.trust_keys.is_empty()
     }
 
     pub const fn keys(&self) -> &StoreKeyArguments {

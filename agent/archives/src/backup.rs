@@ -6,6 +6,7 @@
 
 mod bounds;
 mod comparison;
+mod control_plane;
 mod database;
 mod error;
 mod manifest;
@@ -87,6 +88,8 @@ pub struct BackupRunner {
     pub spool_dir: PathBuf,
     /// Version of this program.
     pub version: &'static str,
+    /// Whether archives hold the master's keys and settings; `None` leaves it to the installation.
+    pub control_plane_files: Option<bool>,
     /// What the last comparison of members by this agent found.
     pub comparison: Arc<LastComparison>,
     /// One database is read at a time: each read holds parts in memory. Held from when the store has agreed to take an
@@ -229,6 +232,8 @@ impl BackupRunner {
         if let Some(revision) = order.rehearsal.and(manifest.snapshot.revision) {
             manifest.snapshot.object_counts = Box::pin(fetch_object_counts(&source, revision, bounds)).await;
         }
+        let revision = manifest.snapshot.revision.unwrap_or(source.status.revision);
+        manifest.control_plane = Box::pin(self.gather_control_plane(&source.client, revision, recipients)).await;
         Ok(manifest)
     }
 

@@ -9,7 +9,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Secret;
-use kube::{Api, Client};
+use kube::{Api, Client, ResourceExt};
+use lifeboat_crds::label;
 use lifeboat_crds::signing::{INSTALLATION_SECRET, SIGNING_KEY, SigningKey};
 use lifeboat_master::host::keys::{FoundKeys, HostKeys, KeyDirectory};
 use lifeboat_process::api_error::describe_api_error;
@@ -34,6 +35,7 @@ pub struct Keyring {
     secrets: Option<Api<Secret>>,
     directory: KeyDirectory,
     keys: Mutex<HostKeys>,
+    wants_control_plane_files: Mutex<Option<bool>>,
 }
 
 impl fmt::Debug for Keyring {
@@ -69,7 +71,7 @@ impl Keyring {
         for words in &found.remarks {
             tracing::warn!(words, "a key of this host cannot be used");
         }
-        Self { secrets: None, directory, keys: Mutex::new(keys_of(found)) }
+        Self { secrets: None, directory, keys: Mutex::new(keys_of(found)), wants_control_plane_files: Mutex::default() }
     }
 
     /// The keys for a piece of work. An agent that has never seen a key looks for it once more.
@@ -78,6 +80,18 @@ impl Keyring {
             self.take(self.look().await).await;
         }
         self.lock().clone()
+    }
+
+    /// What the installation's Secret says, for agents that are not told.
+    pub async fn wants_control_plane_files(&self) -> bool {
+        if self.files_mark().is_none() {
+            self.take(self.look().await).await;
+        }
+        self.files_mark().unwrap_or(false)
+    }
+
+    fn files_mark(&self) -> std::sync::MutexGuard<'_, Option<bool>> {
+        self.wants_control_plane_files.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Keeps looking for as long as the process lives, so that every host gains every key.
@@ -109,7 +123,11 @@ impl Keyring {
     async fn look(&self) -> SigningKeyLookup {
         let Some(secrets) = &self.secrets else { return SigningKeyLookup::Missing };
         match tokio::time::timeout(ASK_DEADLINE, secrets.get_opt(INSTALLATION_SECRET)).await {
-            Ok(Ok(Some(secret))) => key_of(&secret),
+            Ok(Ok(Some(secret))) => {
+                let mark = secret.annotations().get(label::CONTROL_PLANE_FILES);
+                *self.files_mark() = Some(mark.is_some_and(|mark| mark == "true"));
+                key_of(&secret)
+            }
             Ok(Ok(None)) => SigningKeyLookup::Missing,
             Ok(Err(error)) => SigningKeyLookup::Unusable(describe_api_error(&error)),
             Err(_elapsed) => SigningKeyLookup::Unusable(format!("no answer within {} s", ASK_DEADLINE.as_secs())),

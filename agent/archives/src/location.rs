@@ -147,6 +147,10 @@ impl std::fmt::Debug for OpaqueClient {
 }
 
 impl LocationOpener {
+    pub const fn client(&self) -> &Client {
+        &self.client.0
+    }
+
     /// Opens locations of this namespace; `directories` are the mounts by name.
     pub fn new(client: Client, namespace: &str, directories: BTreeMap<String, PathBuf>) -> Self {
         Self {

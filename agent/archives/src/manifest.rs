@@ -16,7 +16,7 @@ use lifeboat_storage::{ObjectKey, ObjectStore, RetryPolicy, StoreError, retry};
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
-/// A manifest is a few KiB; more than this is not read into memory.
+/// A manifest is some KiB; more than this is not read into memory.
 pub const LARGEST_MANIFEST: usize = 1 << 20;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -84,8 +84,17 @@ pub struct ClusterManifests<'m> {
 }
 
 impl ClusterManifests<'_> {
-    /// Fetches the manifest of a backup as it is, whatever its signature is worth.
+    /// Fetches the manifest of a backup, whatever its signature is worth, less the control plane's files: they are
+    /// most of its size, and listings hold thousands of manifests.
     pub async fn fetch(&self, backup: &BackupId) -> Result<FoundManifest, ManifestError> {
+        let mut found = self.fetch_with_files(backup).await?;
+        if let Some(control_plane) = &mut found.manifest.control_plane {
+            control_plane.data = None;
+        }
+        Ok(found)
+    }
+
+    pub async fn fetch_with_files(&self, backup: &BackupId) -> Result<FoundManifest, ManifestError> {
         let Self { store, cluster, known, patience, cancel } = self;
         let key = ObjectKey::parse(layout::manifest(cluster, backup)).map_err(StoreError::from)?;
         let question = || store.get_small(&key, LARGEST_MANIFEST);

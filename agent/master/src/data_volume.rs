@@ -2,6 +2,7 @@
 //! down there of a member that leaves and comes back.
 //! Nothing is decided and nothing restored here.
 
+pub mod at_rest;
 pub mod command_result;
 pub mod directories;
 pub mod error;

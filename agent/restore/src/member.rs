@@ -10,7 +10,7 @@ pub mod beginning;
 pub mod command;
 pub mod control;
 pub mod decision;
-mod manifest;
+pub mod manifest;
 mod membership;
 pub mod placed_data;
 pub mod quorum;

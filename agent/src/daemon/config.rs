@@ -44,6 +44,10 @@ pub struct AgentArguments {
     #[arg(long, env = "LIFEBOAT_RESTORE", num_args = 0..=1, default_missing_value = "true", default_value_t = false,
         action = clap::ArgAction::Set)]
     restore: bool,
+
+    /// Put this master's keys and settings into encrypted archives. [default: yes, except after an upgrade from 0.1.0]
+    #[arg(long, env = "LIFEBOAT_CONTROL_PLANE_FILES")]
+    control_plane_files: Option<bool>,
     /// The host.
     #[command(flatten)]
     host: HostArguments,
@@ -71,6 +75,8 @@ pub struct AgentConfig {
     pub directory_reserve_percent: u64,
     /// Whether restores are carried out, of all masters or one.
     pub restore: bool,
+    /// `None` leaves it to the installation.
+    pub control_plane_files: Option<bool>,
     /// The host, as flags tell it.
     pub host_arguments: HostArguments,
     /// How the host is read.
@@ -89,6 +95,7 @@ impl From<AgentArguments> for AgentConfig {
             directories,
             directory_reserve_percent,
             restore,
+            control_plane_files,
             host,
             log: _,
         } = arguments;
@@ -103,6 +110,7 @@ impl From<AgentArguments> for AgentConfig {
             directories: directories.into_iter().collect(),
             directory_reserve_percent,
             restore,
+            control_plane_files,
             host_arguments: host.clone(),
             host: host.into(),
         }

@@ -182,6 +182,7 @@ impl AgentParts {
             directories,
             directory_reserve_percent,
             restore,
+            control_plane_files,
             host_arguments,
             host,
         } = config;
@@ -201,6 +202,7 @@ impl AgentParts {
             host_id: host_id.clone(),
             spool_dir: spool_dir.clone(),
             version: VERSION,
+            control_plane_files,
             comparison: Arc::clone(&comparison),
             turn: Arc::new(Semaphore::new(1)),
             reading: Arc::new(Semaphore::new(1)),

@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use lifeboat_archives::archive::progress::TaskProgress;
-use lifeboat_archives::archives::ArchiveError;
 use lifeboat_archives::archives::file::{LocationFile, StoreKeyArguments};
+use lifeboat_archives::archives::{ArchiveError, print_remark};
 use lifeboat_archives::backup::{BackupAttempt, BackupError, BackupLocationOpener, BackupRunner, OpenedLocation};
 use lifeboat_archives::keyring::Keyring;
-use lifeboat_archives::location::ownership::{OwnershipChecker, OwnershipClaim, OwnershipError};
+use lifeboat_archives::location::ownership::{OwnershipChecker, OwnershipError};
 use lifeboat_crds::backup::{ArchiveFacts, EtcdBackupSpec};
 use lifeboat_crds::manifest::ManifestObject;
 use lifeboat_crds::reference::ObjectName;
@@ -56,6 +56,9 @@ pub struct BackupLocationArguments {
     /// cluster, where no agent does that. Never for a cluster that was restored from this one's backup beside it.
     #[arg(long, requires = "location")]
     join_owners: bool,
+    /// Put this master's keys and settings into the archive too, for `lifeboat rebuild`. The location must encrypt.
+    #[arg(long, requires = "location")]
+    control_plane_files: bool,
     #[command(flatten)]
     keys: StoreKeyArguments,
 }
@@ -76,6 +79,7 @@ impl BackupLocationArguments {
             name: None,
             cluster: Some(cluster),
             join_owners: false,
+            control_plane_files: false,
             keys: StoreKeyArguments::none(),
         }
     }
@@ -108,7 +112,11 @@ pub async fn upload_backup(
     if arguments.join_owners {
         let ownership =
             OwnershipChecker { store: store.as_ref(), cluster: &cluster_uid, me: &host_id, patience: PATIENCE, cancel };
-        join(&ownership).await.map_err(|error| Box::new(BackupError::from(error)))?;
+        // One that nobody owns is claimed by the backup itself.
+        ownership
+            .join(|record| !record.has_replaced(host_id.as_str()))
+            .await
+            .map_err(|error| Box::new(BackupError::from(error)))?;
     }
     // Not the agent's, which it empties at its start.
     let spool_dir = node.state_dir.join("spool-by-hand");
@@ -122,6 +130,7 @@ pub async fn upload_backup(
         host_id,
         spool_dir,
         version: VERSION,
+        control_plane_files: Some(arguments.control_plane_files),
         comparison: Arc::new(LastComparison::load(&node.state_dir)),
         turn: Arc::new(Semaphore::new(1)),
         reading: Arc::new(Semaphore::new(1)),
@@ -141,7 +150,9 @@ pub async fn upload_backup(
     let order =
         BackupAttempt { backup_id: backup_id.clone(), attempt: 1, object, highest_revision_seen, rehearsal: None };
     let facts = runner.run(&order, progress, cancel).await.map_err(|error| match error {
-        BackupError::Ownership(OwnershipError::OwnedByAnother(others)) if others.owner.uid == runner.cluster_uid => {
+        BackupError::Ownership(OwnershipError::OwnedByAnother(others))
+            if others.owner.uid == runner.cluster_uid && !others.is_replaced =>
+        {
             CommandError::Refused(format!(
                 "the archives belong to other hosts of this cluster, says {}: --join-owners adds this one, where it \
                  is another master of it",
@@ -150,6 +161,9 @@ pub async fn upload_backup(
         }
         error => Box::new(error).into(),
     })?;
+    if let Some(shortfall) = facts.control_plane.as_ref().and_then(|files| files.shortfall.as_ref()) {
+        print_remark(&super::printable(&shortfall.message));
+    }
     let ArchiveFacts { archive, size_bytes, stored_size_bytes, sha256, revision, content_hash, keys, .. } = &facts;
     Ok(BackupReport {
         file: None,
@@ -189,18 +203,6 @@ fn share_spool(path: &Path) -> Result<File, CommandError> {
     // The kernel drops it with the process.
     directory.lock_shared().map_err(failed)?;
     Ok(directory)
-}
-
-async fn join(ownership: &OwnershipChecker<'_>) -> Result<(), OwnershipError> {
-    match ownership.check().await {
-        Err(OwnershipError::OwnedByAnother(others)) => {
-            let claim = OwnershipClaim { masters: others.owner.hosts, take_over: Some(ownership.cluster.to_owned()) };
-            ownership.settle(&claim, false, Timestamp::now()).await.map(drop)
-        }
-        // One that nobody owns is claimed by the backup itself.
-        Ok(()) | Err(OwnershipError::Unclaimed { .. }) => Ok(()),
-        Err(error) => Err(error),
-    }
 }
 
 /// The identity of the cluster: the UID of its namespace kube-system, as etcd holds it.

@@ -8,25 +8,20 @@ use lifeboat_master::host::shell_words::shell_word;
 
 use super::{DisasterKit, KitLocation, KitMember};
 
-/// By hand: how all masters are stopped, where their manifests are then, how they are started.
-const STATIC_PODS: [&str; 3] = [
-    "move the manifests out of /etc/kubernetes/manifests to /root/manifests, wait until etcd has ended, and empty \
-     its data directory (/var/lib/etcd)",
-    " --manifest-dir /root/manifests",
-    "Move the manifests back, etcd's first. Restart every kubelet",
-];
-/// The same on Kublr's masters, whose manifests stay where they are.
-const KUBLR: [&str; 3] = [
-    "type `service kublr stop; service kublr-kubelet stop; systemctl stop docker.socket; service docker stop`, wait \
-     until `pgrep -x etcd` finds nothing, and empty etcd's data volume (/mnt/master-pd/etcd)",
-    "",
-    "On all, `service kublr start`. Restart the kubelets of the workers, `service kublr-kubelet restart`",
-];
-
 /// The whole text. `path` is where it lies.
 pub fn kit_text(kit: &DisasterKit, path: Option<&Path>) -> String {
-    let DisasterKit { time, version, cluster, etcd_version, members, public_keys, locations, remarks, is_kublr } = kit;
-    let [stop, manifests, start] = if *is_kublr { KUBLR } else { STATIC_PODS };
+    let DisasterKit {
+        time,
+        version,
+        program_sha256: _,
+        cluster,
+        etcd_version,
+        members,
+        public_keys,
+        locations,
+        remarks,
+        is_kublr,
+    } = kit;
     let unknown = || "not known".to_owned();
     let mut text = format!(
         "DISASTER KIT of a Kubernetes control plane, made by lifeboat {version} at {time}\n\n\
@@ -42,55 +37,34 @@ pub fn kit_text(kit: &DisasterKit, path: Option<&Path>) -> String {
     }
     text += "\nIt holds no secrets. Keep with it, where only administrators get at them:\n\
              - the keys of the store: for S3 lines AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…, for Azure \
-             AZURE_STORAGE_KEY=…, for Google the JSON of the service account\n\
-             - /etc/kubernetes/pki of a master, and the API servers' encryption configuration: without them nobody \
-             can read what is restored\n\
-             - the program and etcd's tools, /opt/lifeboat of a master: tar -C /opt -czf lifeboat.tgz lifeboat\n";
+             AZURE_STORAGE_KEY=…, for Google the JSON of the service account\n";
     if locations.iter().any(|location| !location.recipients.is_empty()) {
         text += "- the private key (AGE-SECRET-KEY-…) of one of the recipients below: without it the backups cannot \
                  be opened\n";
     }
-    let kit = path.and_then(Path::file_name).map_or("kit.txt".into(), shell_word);
+    let file = path.and_then(Path::file_name).map_or("kit.txt".into(), shell_word);
     // What nobody signed is believed by its digest alone: the plan says which, and how.
-    let trust = if public_keys.is_empty() { String::new() } else { format!(" --trust-keys {kit}") };
-    let minting = members.first().map_or("the first master by name", |member| member.name.as_str());
-    let first = locations.first().map_or("location", |location| location.name.as_str());
-    let first = shell_word(format!("{first}.yaml"));
-    let more: String = members
-        .iter()
-        .filter(|member| !member.peer_urls.is_empty())
-        .map(|member| shell_word(format!("{}={}", member.name, member.peer_urls.join(","))))
-        .map(|member| format!(" \\\n         --member {member}"))
-        .collect();
-    let cluster = cluster.as_ref().map(|uid| format!(" --cluster {uid}")).unwrap_or_default();
-    let identity = if locations.first().is_some_and(|location| !location.recipients.is_empty()) {
-        " --identity KEYFILE"
-    } else {
-        ""
-    };
+    let trust = if public_keys.is_empty() { String::new() } else { format!(" --trust-keys {file}") };
+    // Only encrypted backups hold the masters' keys.
+    let encrypted = locations.iter().find(|location| !location.recipients.is_empty());
+    let name = encrypted.or(locations.first()).map_or("location", |location| location.name.as_str());
+    let identity = if encrypted.is_some() { " --identity KEYFILE" } else { "" };
+    let flags = format!("--location {}{trust}{identity}", shell_word(format!("{name}.yaml")));
     let _ = write!(
         text,
-        "\nAll commands are for root on a master, after: export PATH=$PATH:/opt/lifeboat/bin\n\n\
+        "\nAll commands are for root, with this file and those below.\n\n\
          THE MASTERS ARE THERE, AND THE API IS DEAD\n\
-         On one master, with this file and those below; look at the plan, then say the same with --approve CODE:\n\n  \
-         lifeboat restore start --latest --location {first}{trust}{identity}\n\n\
+         On one master; look at the plan, then say the same with --approve CODE:\n\n  \
+         export PATH=$PATH:/opt/lifeboat/bin\n  \
+         lifeboat restore start --latest {flags}\n\n\
          It prints what to type on the others.\n\n\
-         ALL MASTERS ARE GONE\n\
-         Build them anew with the same names, addresses and /etc/kubernetes/pki; on each: tar -C /opt -xzf \
-         lifeboat.tgz. Then the same command with --without-data, and what it prints on the others, with \
-         --without-data too. New masters make no backups until you give them the location: `kubectl get etcdbl -o \
-         wide` says how.\n\n\
-         AFTERWARDS, WHICHEVER WAY\n\
-         Restart the kubelets of the workers. Restore persistent volumes from their own backups: they are as they \
-         were.\n\n\
-         THE SAME FROM A FILE, WHERE THE MASTERS DO NOT REACH THE LOCATION\n\
-         1. Where it is reached:\n\n  lifeboat backup fetch latest --location {first}{trust}{cluster}{identity} \
-         --file /root/etcd.db\n\n\
-         2. On all masters, {stop}.\n\
-         3. On {minting}, with that file; then copy the file and the .order file beside it to the others and type \
-         there what it prints:\n\n  lifeboat etcd restore --file /root/etcd.db --perform{manifests}{more}\n\n\
-         4. {start}. Restore persistent volumes from their own backups.\n"
+         ALL MASTERS ARE GONE\n"
     );
+    let flags = flags + &cluster.as_ref().map(|uid| format!(" --cluster {uid}")).unwrap_or_default();
+    text += &if *is_kublr { kublr_text(members, &flags) } else { rebuild_text(kit, &flags, encrypted.is_some()) };
+    text += "\nAFTERWARDS, WHICHEVER WAY\n\
+             Restart the kubelets of the workers. Restore persistent volumes from their own backups: they are as they \
+             were.\n";
     for location in locations {
         text += &location_text(location);
     }
@@ -99,9 +73,55 @@ pub fn kit_text(kit: &DisasterKit, path: Option<&Path>) -> String {
     text
 }
 
+fn rebuild_text(kit: &DisasterKit, flags: &str, is_encrypted: bool) -> String {
+    let (when, pki) = match is_encrypted {
+        true => ("Unless the schedule's condition Rebuildable is True, keep", ""),
+        false => ("Backups that are not encrypted hold no keys: keep", " --pki DIR"),
+    };
+    format!(
+        "{when} a copy of /etc/kubernetes/pki (--pki DIR) and of the API servers' encryption configuration \
+         (--encryption-provider-config FILE).\n\
+         The program is one static file. Keep a copy of /opt/lifeboat/bin/lifeboat, or get it from \
+         {repository}/releases/tag/v{version}. Its SHA-256 is {digest}.\n\
+         On a new machine with kubeadm, the kubelet and a container runtime; the first line shows the plan:\n\n  \
+         ./lifeboat rebuild {flags}{pki}\n  \
+         ./lifeboat rebuild {flags}{pki} --approve\n\n\
+         It names the version of kubeadm that it needs. If the cluster's endpoint cannot be kept, add --endpoint \
+         HOST:PORT. It prints what to type on further masters and on the workers.\n",
+        repository = env!("CARGO_PKG_REPOSITORY"),
+        version = env!("CARGO_PKG_VERSION"),
+        digest = kit.program_sha256.as_deref().unwrap_or("not known"),
+    )
+}
+
+fn kublr_text(members: &[KitMember], flags: &str) -> String {
+    let minting = members.first().map_or("the first master by name", |member| member.name.as_str());
+    let more: String = members
+        .iter()
+        .filter(|member| !member.peer_urls.is_empty())
+        .map(|member| shell_word(format!("{}={}", member.name, member.peer_urls.join(","))))
+        .map(|member| format!(" \\\n         --member {member}"))
+        .collect();
+    format!(
+        "Backups hold none of Kublr's secrets: keep its secret store, and the API servers' encryption configuration. \
+         Keep the program and etcd's tools too: tar -C /opt -czf lifeboat.tgz lifeboat\n\
+         Have Kublr build the masters with the same names and addresses; on each: tar -C /opt -xzf lifeboat.tgz. Then \
+         the command above with --without-data, and what it prints on the others, with --without-data too. New masters \
+         make no backups until you give them the location: `kubectl get etcdbl -o wide` says how.\n\n\
+         THE SAME FROM A FILE, WHERE THE MASTERS DO NOT REACH THE LOCATION\n\
+         1. Where it is reached:\n\n  lifeboat backup fetch latest {flags} --file /root/etcd.db\n\n\
+         2. On all masters, type `service kublr stop; service kublr-kubelet stop; systemctl stop docker.socket; \
+         service docker stop`, wait until `pgrep -x etcd` finds nothing, and empty etcd's data volume \
+         (/mnt/master-pd/etcd).\n\
+         3. On {minting}, with that file; then copy the file and the .order file beside it to the others and type \
+         there what it prints:\n\n  lifeboat etcd restore --file /root/etcd.db --perform{more}\n\n\
+         4. On all, `service kublr start`. On the workers, `service kublr-kubelet restart`.\n"
+    )
+}
+
 fn location_text(location: &KitLocation) -> String {
     let KitLocation { name, file, ca, needs_keys, recipients } = location;
-    let mut text = format!("\nLOCATION {name}: write this into {name}.yaml");
+    let mut text = format!("\nLOCATION {name}: unless you kept {name}.yaml, write this into it");
     if *needs_keys {
         text += "; the keys of the store go into the environment, or into a file that credentialsFile beside the \
                  bucket names";

@@ -118,6 +118,10 @@ spec:
               value: /host
             - name: LIFEBOAT_STATE_DIR
               value: {{ $stateDir }}
+            {{- if kindIs "bool" $agent.controlPlaneFiles }}
+            - name: LIFEBOAT_CONTROL_PLANE_FILES
+              value: {{ $agent.controlPlaneFiles | quote }}
+            {{- end }}
             {{- if $restores }}
             - name: LIFEBOAT_RESTORE
               value: "true"

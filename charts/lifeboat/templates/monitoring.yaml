@@ -75,6 +75,17 @@ spec:
             summary: The last {{ "{{ $value }}" }} backups of schedule {{ "{{ $labels.schedule }}" }} failed.
             description: >-
               See `kubectl -n {{ $namespace }} get etcdb -l etcd.lifeboat.dev/schedule={{ "{{ $labels.schedule }}" }} -o wide`.
+        - alert: LifeboatNotRebuildable
+          expr: max by (cluster, schedule, reason) (lifeboat_schedule_rebuildable{namespace="{{ $namespace }}"}) == 0
+          for: 15m
+          labels: {severity: warning, namespace: {{ $namespace }}}
+          annotations:
+            runbook_url: {{ $runbook }}#lifeboatnotrebuildable
+            summary: >-
+              If all masters are lost, the backups of schedule {{ "{{ $labels.schedule }}" }} alone do not bring the cluster
+              back ({{ "{{ $labels.reason }}" }}).
+            description: >-
+              The condition Rebuildable says what is missing: `kubectl -n {{ $namespace }} describe etcdbs {{ "{{ $labels.schedule }}" }}`.
         - alert: LifeboatLocationUnavailable
           expr: max by (cluster, location) (lifeboat_location_available{namespace="{{ $namespace }}"}) == 0
           for: 15m

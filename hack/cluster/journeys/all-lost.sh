@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The data directories of all masters are wiped, and filled from a file as docs/how-to/all-masters-lost.md says it.
+# The data directories of all masters are wiped, and filled from a file as docs/how-to/kubeadm-by-hand.md says it.
 . "$(dirname "$0")/../restoring.sh"
 . "$here/by-hand.sh"
 able

@@ -6,6 +6,7 @@
 mod catch_up;
 mod due;
 mod ready_state;
+mod rebuildable;
 mod records;
 mod rehearsal;
 mod run_now;
@@ -127,6 +128,7 @@ pub fn decide_schedule(observed: &ObservedSchedule<'_>, now: Timestamp) -> Sched
     look_again.extend(within.as_ref().map(|within| within.ends));
     let mut shown = outcome.shown();
     shown.push(last_backup_succeeded(&history));
+    shown.extend(rebuildable::judge_rebuildable(backups, now));
     shown.extend(within.map(|within| within.shown));
     shown.push(suspended(schedule.spec.suspend));
     let rehearsal = decide_rehearsal(observed, now);

@@ -146,7 +146,7 @@ impl ClusterArchives {
             };
             return self.newest(is_meant).await;
         };
-        match self.read_from().fetch(&id).await {
+        match self.manifests().fetch(&id).await {
             Ok(found) => Ok(Some(found)),
             Err(ManifestError::Store(StoreError::NotFound { .. })) => Ok(None),
             Err(error) => Err(error.into()),
@@ -169,7 +169,7 @@ impl ClusterArchives {
     /// Reads manifests. One that cannot be used is left out and remarked; so is one that went meanwhile, without a
     /// word.
     pub async fn read(&self, archives: Vec<ListedBackup>) -> Result<Vec<FoundArchive>, ArchiveError> {
-        let from = self.read_from();
+        let from = self.manifests();
         let read = stream::iter(archives).map(async |listed| (from.fetch(&listed.id).await, listed)).buffered(READS);
         let mut read = std::pin::pin!(read);
         let mut found = Vec::new();
@@ -225,7 +225,7 @@ impl ClusterArchives {
         Ok(newest)
     }
 
-    fn read_from(&self) -> ClusterManifests<'_> {
+    pub fn manifests(&self) -> ClusterManifests<'_> {
         let Self { store, cluster, cancel, trusted, left_out: _ } = self;
         ClusterManifests { store: store.as_ref(), cluster, known: &trusted.known, patience: PATIENCE, cancel }
     }

@@ -13,7 +13,7 @@ pub struct TrustArguments {
     /// Public keys to believe besides those of this host: a file in PEM, or a directory with *.pub files. May be given
     /// several times.
     #[arg(long = "trust-keys", value_name = "DIR|FILE", env = "LIFEBOAT_TRUST_KEYS", value_delimiter = ',')]
-    trust_keys: Vec<PathBuf>,
+    pub(super) trust_keys: Vec<PathBuf>,
     /// Keys of this host; they are believed.
     #[arg(long, value_name = "DIR", env = "LIFEBOAT_HOST_KEYS", default_value = "/var/lib/lifeboat/keys")]
     host_keys: PathBuf,

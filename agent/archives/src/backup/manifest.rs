@@ -55,6 +55,7 @@ pub fn build_manifest(made: &ManifestInput<'_>) -> Manifest {
             encryption_config_sha256: source.fingerprints.encryption_config.clone(),
             service_account_key_sha256: source.fingerprints.service_account_key.clone(),
         },
+        control_plane: None,
         snapshot: manifest_snapshot(made, database),
         archive: ManifestArchive {
             size_bytes: signed(encoded.size),
@@ -149,6 +150,7 @@ pub fn archive_facts(manifest: &Manifest, uri: &str) -> ArchiveFacts {
             .then(|| Encryption { recipients: shorten_recipients(&archive.recipients) }),
         pin: None,
         alarms: alarm_kinds(snapshot.alarms.as_deref().unwrap_or_default()),
+        control_plane: manifest.control_plane.as_ref().map(|files| files.facts.clone()),
     }
 }
 

@@ -45,6 +45,7 @@ impl BackupFixture {
             host_id: lifeboat_master::host::identity::read_or_mint_host_id(dir.path()).unwrap(),
             spool_dir: dir.path().join("spool"),
             version: "test",
+            control_plane_files: Some(false),
             comparison: Arc::new(LastComparison::load(dir.path())),
             turn: Arc::new(Semaphore::new(1)),
             reading: Arc::new(Semaphore::new(1)),

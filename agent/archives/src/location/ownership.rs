@@ -2,7 +2,7 @@
 //!
 //! A host id is on a host's disk and not in etcd, so a cluster that was restored from another's backup is told apart
 //! from that other one, although both have the same UID. Whoever writes or deletes in a location asks
-//! [`OwnershipChecker::check`] first; only a probe adds hosts or takes a prefix over. Deciding is pure
+//! [`OwnershipChecker::check`] first; only a probe or a rebuild adds hosts or takes a prefix over. Deciding is pure
 //! ([`plan_ownership`]).
 
 use std::fmt;
@@ -12,7 +12,7 @@ use bytes::Bytes;
 use jiff::{SignedDuration, Timestamp};
 use lifeboat_crds::document::DocumentError;
 use lifeboat_crds::location::{MOST_OWNERS, Owner};
-use lifeboat_crds::marker::{OwnerDocument, OwnerRecord, TakenOver};
+use lifeboat_crds::marker::{OwnerDocument, OwnerRecord, RebuildRecord, TakenOver};
 use lifeboat_crds::{EtcdMember, Reason, label, layout};
 use lifeboat_master::host::identity::HostId;
 use lifeboat_storage::{Creation, ObjectKey, ObjectStore, PutMode, RetryPolicy, StoreError, create_once, retry};
@@ -76,6 +76,8 @@ pub struct ForeignOwner {
     pub cluster: String,
     /// The annotation, where it was set to something else.
     pub asked: Option<String>,
+    /// Whether the control plane was built again without this host.
+    pub is_replaced: bool,
 }
 
 impl OwnershipError {
@@ -95,7 +97,15 @@ impl OwnershipError {
 
 impl fmt::Display for ForeignOwner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { uri, owner: Owner { uid: _, hosts }, me, cluster, asked } = self;
+        let Self { uri, owner: Owner { uid: _, hosts }, me, cluster, asked, is_replaced } = self;
+        if *is_replaced {
+            return write!(
+                f,
+                "{uri} says that this control plane was rebuilt on other machines, and this master is one of the old \
+                 ones. It writes and deletes nothing here. Switch it off. To use the machine again, run `kubeadm \
+                 reset` and remove /var/lib/lifeboat on it."
+            );
+        }
         let short = |id: &str| id.chars().take(8).collect::<String>();
         let mut names: Vec<String> = hosts.iter().take(5).map(|host| short(host)).collect();
         if hosts.len() > names.len() {
@@ -145,7 +155,7 @@ impl OwnershipChecker<'_> {
     pub async fn check(&self) -> Result<(), OwnershipError> {
         match self.fetch().await? {
             Some(record) if is_among(&record.owner, self.cluster, self.me) => Ok(()),
-            Some(record) => Err(self.refused(record.owner, None)?),
+            Some(record) => Err(self.refused(record, None)?),
             None => Err(OwnershipError::Unclaimed { uri: self.uri()? }),
         }
     }
@@ -167,7 +177,7 @@ impl OwnershipChecker<'_> {
                     }
                     return Ok(record);
                 }
-                OwnershipPlan::Refuse(owner) => return Err(self.refused(owner, claim.take_over.clone())?),
+                OwnershipPlan::Refuse(record) => return Err(self.refused(record, claim.take_over.clone())?),
                 OwnershipPlan::Create(record) if is_conditional => self.create(record).await?,
                 // Without conditions the one that writes last counts; whoever reads another's name back is refused
                 // then.
@@ -178,12 +188,36 @@ impl OwnershipChecker<'_> {
         // Others write all the time: what stands there now counts.
         match found {
             Some(record) if is_among(&record.owner, self.cluster, self.me) => Ok(record),
-            Some(record) => Err(self.refused(record.owner, claim.take_over.clone())?),
+            Some(record) => Err(self.refused(record, claim.take_over.clone())?),
             None => Err(OwnershipError::Unclaimed { uri: self.uri()? }),
         }
     }
 
-    async fn fetch(&self) -> Result<Option<OwnerRecord>, OwnershipError> {
+    /// Makes this host the only owner, as the first master of a control plane that was built again. May run twice.
+    pub async fn replace_owners(&self, mut rebuild: RebuildRecord, now: Timestamp) -> Result<(), OwnershipError> {
+        let me = self.me.to_string();
+        if let Some(before) = self.fetch().await? {
+            let earlier = before.rebuild().into_iter().flat_map(|earlier| &earlier.replaced_hosts);
+            rebuild.replaced_hosts.extend(earlier.chain(&before.owner.hosts).cloned());
+        }
+        rebuild.replaced_hosts.retain(|host| *host != me);
+        rebuild.replaced_hosts.sort();
+        rebuild.replaced_hosts.dedup();
+        let owner = Owner { uid: self.cluster.to_owned(), hosts: vec![me.clone()] };
+        let taken_over = Some(TakenOver { by: me, time: now, rebuild: Some(rebuild) });
+        self.replace(OwnerRecord { owner, taken_over }).await?;
+        self.check().await
+    }
+
+    /// Adds this host to the owners, if there are any and they are the right ones.
+    pub async fn join(&self, are_right: impl Fn(&OwnerRecord) -> bool) -> Result<(), OwnershipError> {
+        let others = self.fetch().await?.filter(|record| !is_among(&record.owner, self.cluster, self.me));
+        let Some(mut record) = others.filter(are_right) else { return Ok(()) };
+        record.owner.hosts = with_masters(record.owner.hosts, self.me, &[self.me.to_string()]);
+        self.replace(record).await
+    }
+
+    pub async fn fetch(&self) -> Result<Option<OwnerRecord>, OwnershipError> {
         let (key, policy) = (self.key()?, RetryPolicy::until(self.patience));
         let question = || self.store.get_small(&key, LARGEST_OWNER);
         let bytes = match retry("reading owner.json", policy, self.cancel, question).await {
@@ -234,9 +268,10 @@ impl OwnershipChecker<'_> {
         Ok(Bytes::from(bytes.map_err(|source| OwnershipError::Document { uri, source })?))
     }
 
-    fn refused(&self, owner: Owner, asked: Option<String>) -> Result<OwnershipError, OwnershipError> {
+    fn refused(&self, record: OwnerRecord, asked: Option<String>) -> Result<OwnershipError, OwnershipError> {
         let (uri, me, cluster) = (self.uri()?, self.me.clone(), self.cluster.to_owned());
-        Ok(OwnershipError::OwnedByAnother(Box::new(ForeignOwner { uri, owner, me, cluster, asked })))
+        let (is_replaced, owner) = (record.has_replaced(me.as_str()), record.owner);
+        Ok(OwnershipError::OwnedByAnother(Box::new(ForeignOwner { uri, owner, me, cluster, asked, is_replaced })))
     }
 
     fn key(&self) -> Result<ObjectKey, StoreError> {
@@ -258,7 +293,7 @@ enum OwnershipPlan {
     /// Other masters are missing, or it is taken over.
     Replace(OwnerRecord),
     /// These own it.
-    Refuse(Owner),
+    Refuse(OwnerRecord),
 }
 
 fn plan_ownership(
@@ -274,6 +309,8 @@ fn plan_ownership(
         // Of nobody else: others are added by an owner, which this host is only once it has been read back.
         return OwnershipPlan::Create(OwnerRecord { owner: own(vec![me.to_string()]), taken_over: None });
     };
+    // The kubelet of an old master that comes back registers with the new control plane, and runs an agent.
+    let masters: &[String] = &masters.iter().filter(|host| !record.has_replaced(host)).cloned().collect::<Vec<_>>();
     if is_among(&record.owner, cluster, me) {
         let hosts = with_masters(record.owner.hosts.clone(), me, masters);
         return if hosts == record.owner.hosts {
@@ -282,10 +319,10 @@ fn plan_ownership(
             OwnershipPlan::Replace(OwnerRecord { owner: own(hosts), taken_over: record.taken_over.clone() })
         };
     }
-    if take_over.as_deref() != Some(cluster) {
-        return OwnershipPlan::Refuse(record.owner.clone());
+    if take_over.as_deref() != Some(cluster) || record.has_replaced(me.as_str()) {
+        return OwnershipPlan::Refuse(record.clone());
     }
-    let taken_over = Some(TakenOver { by: me.to_string(), time: now });
+    let taken_over = Some(TakenOver { by: me.to_string(), time: now, rebuild: None });
     OwnershipPlan::Replace(OwnerRecord { owner: own(with_masters(vec![me.to_string()], me, masters)), taken_over })
 }
 

@@ -31,7 +31,10 @@ fn plan(found: Option<&OwnerRecord>, claim: &OwnershipClaim) -> OwnershipPlan {
 
 #[test]
 fn who_may_write_follows_from_the_record_the_masters_and_the_annotation() {
-    let taken = |hosts: &str| OwnerRecord { taken_over: Some(TakenOver { by: id('a'), time: at(0) }), ..record(hosts) };
+    let taken = |hosts: &str| OwnerRecord {
+        taken_over: Some(TakenOver { by: id('a'), time: at(0), rebuild: None }),
+        ..record(hosts)
+    };
     let other_uid = OwnerRecord { owner: Owner { uid: "other".into(), hosts: vec![id('a')] }, taken_over: None };
     let cases = [
         ("nobody's, other masters known", None, claim("ab", None), OwnershipPlan::Create(record("a"))),
@@ -40,16 +43,11 @@ fn who_may_write_follows_from_the_record_the_masters_and_the_annotation() {
         ("ours, a master is down", Some(record("abc")), claim("a", None), OwnershipPlan::Keep(record("abc"))),
         ("ours, take-over still asked", Some(record("ab")), claim("ab", Some(UID)), OwnershipPlan::Keep(record("ab"))),
         ("ours, a new master", Some(record("a")), claim("abc", None), OwnershipPlan::Replace(record("abc"))),
-        ("others'", Some(record("bc")), claim("a", None), OwnershipPlan::Refuse(record("bc").owner)),
-        (
-            "others', a wrong UID asked",
-            Some(record("bc")),
-            claim("a", Some("no")),
-            OwnershipPlan::Refuse(record("bc").owner),
-        ),
-        ("others', nothing asked", Some(record("bc")), claim("a", Some("")), OwnershipPlan::Refuse(record("bc").owner)),
+        ("others'", Some(record("bc")), claim("a", None), OwnershipPlan::Refuse(record("bc"))),
+        ("others', a wrong UID asked", Some(record("bc")), claim("a", Some("no")), OwnershipPlan::Refuse(record("bc"))),
+        ("others', nothing asked", Some(record("bc")), claim("a", Some("")), OwnershipPlan::Refuse(record("bc"))),
         ("others', take-over", Some(record("bc")), claim("ad", Some(UID)), OwnershipPlan::Replace(taken("ad"))),
-        ("another cluster's record", Some(other_uid.clone()), claim("a", None), OwnershipPlan::Refuse(other_uid.owner)),
+        ("another cluster's record", Some(other_uid.clone()), claim("a", None), OwnershipPlan::Refuse(other_uid)),
     ];
     for (case, found, claim, expected) in cases {
         assert_eq!(plan(found.as_ref(), &claim), expected, "{case}");
@@ -59,7 +57,7 @@ fn who_may_write_follows_from_the_record_the_masters_and_the_annotation() {
 #[test]
 fn a_take_over_stays_on_record_when_masters_are_added() {
     let mut taken = record("a");
-    taken.taken_over = Some(TakenOver { by: id('a'), time: at(-9) });
+    taken.taken_over = Some(TakenOver { by: id('a'), time: at(-9), rebuild: None });
     let OwnershipPlan::Replace(next) = plan(Some(&taken), &claim("ab", None)) else { panic!() };
     assert_eq!((next.owner, next.taken_over), (record("ab").owner, taken.taken_over));
 }
@@ -154,7 +152,7 @@ async fn a_prefix_is_claimed_shared_with_new_masters_and_taken_over_once() {
         // Declared.
         let taken = settle(&x, claim("ef", Some(UID))).await.unwrap();
         assert_eq!(taken.owner, record("ef").owner);
-        assert_eq!(taken.taken_over, Some(TakenOver { by: id('e'), time: at(5) }));
+        assert_eq!(taken.taken_over, Some(TakenOver { by: id('e'), time: at(5), rebuild: None }));
         assert!(matches!(place.of(&a).check().await, Err(OwnershipError::OwnedByAnother(_))));
         assert!(settle(&a, claim("ab", None)).await.is_err(), "the former owners are refused");
         assert_eq!(settle(&x, claim("ef", Some(UID))).await.unwrap(), taken, "asked again, nothing is written");
@@ -222,4 +220,26 @@ async fn a_record_that_cannot_be_read_lets_nobody_write() {
         assert!(place.of(&me).check().await.is_err());
         assert_eq!(place.store.get_small(&key, 1_000).await.unwrap(), text, "nothing was written over it");
     }
+}
+
+#[tokio::test]
+async fn hosts_that_a_rebuild_replaced_never_own_the_location_again() {
+    let (store, cancel) = (MemoryStore::new(), CancellationToken::new());
+    let hosts = ['a', 'b'].map(host);
+    let [old, new] = hosts.each_ref().map(|me| OwnershipChecker {
+        store: &store,
+        cluster: UID,
+        me,
+        patience: Duration::ZERO,
+        cancel: &cancel,
+    });
+    old.settle(&claim("a", None), true, at(0)).await.unwrap();
+    let rebuild = RebuildRecord { api_server: "192.0.2.1:6443".into(), revision: 7, replaced_hosts: Vec::new() };
+    for _ in 0..2 {
+        new.replace_owners(rebuild.clone(), at(1)).await.unwrap();
+    }
+    let refusal = old.settle(&claim("a", Some(UID)), true, at(2)).await.unwrap_err();
+    assert!(refusal.to_string().contains("rebuilt on other machines"), "{refusal}");
+    let settled = new.settle(&claim("abc", None), true, at(3)).await.unwrap();
+    assert_eq!(settled.owner, record("bc").owner);
 }

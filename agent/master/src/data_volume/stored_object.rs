@@ -36,6 +36,14 @@ pub fn read_object(value: &[u8]) -> Option<StoredObject> {
     }
 }
 
+/// Reads the fields that `T` has, from whichever encoding.
+pub fn decode_object<T: Message + Default + serde::de::DeserializeOwned>(value: &[u8]) -> Option<T> {
+    match value.strip_prefix(PROTOBUF) {
+        Some(message) => T::decode(RuntimeUnknown::decode(message).ok()?.raw).ok(),
+        None => serde_json::from_slice(value).ok().or_else(|| serde_norway::from_slice(value).ok()),
+    }
+}
+
 fn read_text(
     object: impl FnOnce() -> Option<TextObject>,
     lease: impl FnOnce() -> Option<TextLease>,

@@ -31,6 +31,11 @@ impl ServerArguments {
         self.values.get(flag).and_then(|values| values.last()).map(String::as_str).filter(|value| !value.is_empty())
     }
 
+    /// Every flag with each of its values.
+    pub fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.values.iter().flat_map(|(flag, values)| values.iter().map(move |value| (flag.as_str(), value.as_str())))
+    }
+
     pub fn all(&self, flag: &str) -> &[String] {
         self.values.get(flag).map_or(&[], Vec::as_slice)
     }

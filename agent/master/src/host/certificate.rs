@@ -23,6 +23,10 @@ pub struct CertificateNames {
 }
 
 impl CertificateNames {
+    pub fn all(&self) -> impl Iterator<Item = String> {
+        self.names.iter().cloned().chain(self.addresses.iter().map(IpAddr::to_string))
+    }
+
     pub fn contains(&self, host: &str) -> bool {
         let bare = host.trim_start_matches('[').trim_end_matches(']');
         match bare.parse::<IpAddr>() {

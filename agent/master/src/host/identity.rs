@@ -66,6 +66,12 @@ pub fn read_or_mint_host_id(state_dir: &Path) -> Result<HostId, HostIdentityErro
     read_file(&path)?.ok_or(HostIdentityError::NotAnId { path })
 }
 
+/// For a machine that is set up anew: locations may know its old identity as that of a replaced master.
+pub fn renew_host_id(state_dir: &Path) -> Result<HostId, HostIdentityError> {
+    crashsafe::remove_file(&state_dir.join(FILE))?;
+    read_or_mint_host_id(state_dir)
+}
+
 pub fn read_host_id(state_dir: &Path) -> Result<Option<HostId>, HostIdentityError> {
     read_file(&state_dir.join(FILE))
 }

@@ -10,8 +10,8 @@ use super::encoding::decode_text;
 use super::files::HostRoot;
 use super::optional_file::none_if_missing;
 
-const CONFIG: &str = "/var/lib/kubelet/config.yaml";
-const DEFAULT_MANIFEST_DIR: &str = "/etc/kubernetes/manifests";
+pub const CONFIG: &str = "/var/lib/kubelet/config.yaml";
+pub const DEFAULT_MANIFEST_DIR: &str = "/etc/kubernetes/manifests";
 /// Where a kubelet that does not run is told what to run with, the later ones last on its command line.
 const UNITS: [&str; 7] = [
     "/lib/systemd/system/kubelet.service",

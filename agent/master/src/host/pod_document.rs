@@ -105,6 +105,15 @@ impl PodDocument {
         }
     }
 
+    /// Has etcd's container start etcd itself, where Lifeboat's supervisor is in front of it.
+    pub fn bypass_supervisor(&mut self) {
+        let pod = StaticPod::of(self).unwrap_or_default();
+        let supervised = pod.container_running("etcd").filter(|etcd| etcd.is_supervised());
+        if let (Some(etcd), Some(container)) = (supervised, self.container("etcd")) {
+            put_words(container, etcd.words().cloned().collect());
+        }
+    }
+
     fn container(&mut self, program: &str) -> Option<&mut Mapping> {
         let at = StaticPod::of(self).ok()?.position_running(program)?;
         self.0.get_mut("spec")?.get_mut("containers")?.get_mut(at)?.as_mapping_mut()

@@ -146,7 +146,7 @@ impl StaticPod {
 }
 
 /// A path with every `..` taken out together with the name before it.
-fn cleaned(path: &Path) -> PathBuf {
+pub fn cleaned(path: &Path) -> PathBuf {
     path.components().fold(PathBuf::new(), |mut cleaned, part| {
         match part {
             Component::ParentDir if cleaned.file_name().is_some() => {

@@ -128,19 +128,25 @@ pub fn create_order(minting: &FileOrderInput<'_>) -> Result<FileOrder, OrderErro
     let highest = highest_seen.unwrap_or(0).max(database.revision);
     let bump_to = highest.checked_add(BUMP).ok_or(OrderError::RevisionTooHigh(highest))?;
     Ok(FileOrder {
-        snapshot: OrderSnapshot {
-            sha256: hex::encode(sha256),
-            size_bytes: *size,
-            revision: database.revision,
-            content_hash: database.content_hash.to_string(),
-            etcd: minor_of(database),
-            alarms: database.alarms,
-        },
+        snapshot: OrderSnapshot::of(sha256, *size, database),
         token: format!("lifeboat-{token}"),
         bump_to,
         members,
         minted: *now,
     })
+}
+
+impl OrderSnapshot {
+    pub fn of(sha256: &[u8; 32], size: u64, database: &Database) -> Self {
+        Self {
+            sha256: hex::encode(sha256),
+            size_bytes: size,
+            revision: database.revision,
+            content_hash: database.content_hash.to_string(),
+            etcd: minor_of(database),
+            alarms: database.alarms,
+        }
+    }
 }
 
 pub fn minor_of(database: &Database) -> Option<EtcdMinorVersion> {

@@ -72,9 +72,9 @@ fn try_staging(staging: &StagingJob<'_>, say: &mut dyn FnMut(&str)) -> Result<()
         return Err(FileRestoreError::Interrupted);
     }
     let label = read_label(&place.member());
-    settle(&directory.staged_member(), owner, label.as_deref())?;
+    hand_to_owner(&directory.staged_member(), owner, label.as_deref())?;
     if let Some(wal) = &directory.staged_wal {
-        settle(wal, owner, label.as_deref())?;
+        hand_to_owner(wal, owner, label.as_deref())?;
     }
     sync_directory(&directory.staging())?;
     sync_directory(&directory.root)?;
@@ -166,11 +166,12 @@ fn read_label(path: &Path) -> Option<Vec<u8>> {
     Some(label)
 }
 
-fn settle(path: &Path, owner: DataOwner, label: Option<&[u8]>) -> Result<(), FileRestoreError> {
+/// Gives a tree its owner, modes and SELinux label, and syncs it.
+pub fn hand_to_owner(path: &Path, owner: DataOwner, label: Option<&[u8]>) -> Result<(), FileRestoreError> {
     let metadata = path.symlink_metadata().map_err(FileRestoreError::disk("looked at", path))?;
     if metadata.is_dir() {
         for entry in std::fs::read_dir(path).map_err(FileRestoreError::disk("read", path))? {
-            settle(&entry.map_err(FileRestoreError::disk("read", path))?.path(), owner, label)?;
+            hand_to_owner(&entry.map_err(FileRestoreError::disk("read", path))?.path(), owner, label)?;
         }
         let mode = std::fs::Permissions::from_mode(0o700);
         std::fs::set_permissions(path, mode).map_err(FileRestoreError::disk("given its mode", path))?;

@@ -2,6 +2,15 @@
 rule_files: [rules.yaml]
 evaluation_interval: 1m
 tests:
+  - name: a schedule whose backups lack the files of the control plane
+    interval: 1m
+    input_series:
+      - {series: 'lifeboat_schedule_rebuildable{namespace="lifeboat", schedule="plain", reason="EncryptionKeyMissing"}', values: "0x30"}
+      - {series: 'lifeboat_schedule_rebuildable{namespace="lifeboat", schedule="sealed", reason="Succeeded"}', values: "1x30"}
+    promql_expr_test:
+      - expr: 'count by (reason) (ALERTS{alertname="LifeboatNotRebuildable", alertstate="firing"})'
+        eval_time: 20m
+        exp_samples: [{labels: '{reason="EncryptionKeyMissing"}', value: 1}]
   - name: a schedule that fails, an archive that is gone, a location that refuses
     interval: 1m
     input_series:

@@ -328,6 +328,38 @@ spec:
                 description: Hash over every revision in the snapshot, 32 hex digits.
                 maxLength: 64
                 type: string
+              controlPlane:
+                description: The masters' keys and settings in the archive, which `lifeboat rebuild` needs. Absent where that is off.
+                properties:
+                  files:
+                    description: How many files of the master it holds.
+                    format: int32
+                    type: integer
+                  proven:
+                    description: What was proven of its keys.
+                    items:
+                      maxLength: 256
+                      type: string
+                    maxItems: 8
+                    type: array
+                  shortfall:
+                    description: What is missing or wrong. Absent where the archive is enough.
+                    properties:
+                      message:
+                        description: What happened and what to do about it.
+                        maxLength: 4096
+                        type: string
+                      reason:
+                        description: One of the closed list of reasons.
+                        maxLength: 64
+                        type: string
+                    required:
+                    - message
+                    - reason
+                    type: object
+                required:
+                - files
+                type: object
               deletionRefused:
                 description: |-
                   Value of the annotation delete-archive that was refused because of a pin. It counts no more until it was
@@ -421,6 +453,38 @@ spec:
                             description: contentHash, 32 hex digits. Absent at level Checksum.
                             maxLength: 64
                             type: string
+                          controlPlane:
+                            description: The masters' keys and settings in the archive, which `lifeboat rebuild` needs. Absent where that is off.
+                            properties:
+                              files:
+                                description: How many files of the master it holds.
+                                format: int32
+                                type: integer
+                              proven:
+                                description: What was proven of its keys.
+                                items:
+                                  maxLength: 256
+                                  type: string
+                                maxItems: 8
+                                type: array
+                              shortfall:
+                                description: What is missing or wrong. Absent where the archive is enough.
+                                properties:
+                                  message:
+                                    description: What happened and what to do about it.
+                                    maxLength: 4096
+                                    type: string
+                                  reason:
+                                    description: One of the closed list of reasons.
+                                    maxLength: 64
+                                    type: string
+                                required:
+                                - message
+                                - reason
+                                type: object
+                            required:
+                            - files
+                            type: object
                           encryption:
                             description: To whom it is encrypted.
                             properties:

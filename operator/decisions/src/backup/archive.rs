@@ -29,6 +29,7 @@ pub(super) fn copy_facts(status: &mut EtcdBackupStatus, facts: ArchiveFacts) {
         // Shown by a condition.
         pin: _,
         alarms,
+        control_plane,
     } = facts;
     let human = |bytes: i64| u64::try_from(bytes).ok().map(Quantity::human);
     // The agent's own time leaves out that it waited for another backup of its master; failed tries count.
@@ -57,6 +58,7 @@ pub(super) fn copy_facts(status: &mut EtcdBackupStatus, facts: ArchiveFacts) {
     status.verification = Some(verification);
     status.encryption = encryption;
     status.alarms = alarms;
+    status.control_plane = control_plane;
     status.failure = None;
 }
 

@@ -92,6 +92,7 @@ pub(crate) const fn is_permanent(reason: Reason) -> bool {
         | Reason::AnotherRestoreActive
         | Reason::AlreadyRestored
         | Reason::RolledBack
+        | Reason::FilesMissing
         | Reason::InDoubt
         | Reason::RehearsalFailed
         | Reason::RecoveryFailed => true,

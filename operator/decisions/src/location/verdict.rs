@@ -206,6 +206,7 @@ fn outcome(reason: Reason, message: &str, since: Timestamp, now: Timestamp) -> R
         | Reason::ArchiveCorrupt
         | Reason::ArchiveOrphaned
         | Reason::RetentionHeld
+        | Reason::FilesMissing
         | Reason::InDoubt
         | Reason::RehearsalFailed
         | Reason::RecoveryFailed => ReadyState::failed(reason, message),

@@ -145,7 +145,7 @@ pub(super) fn time_of(backup: &EtcdBackup) -> Timestamp {
     backup.slot().or(created).unwrap_or(Timestamp::MIN)
 }
 
-fn completion(backup: &EtcdBackup) -> Option<Timestamp> {
+pub(super) fn completion(backup: &EtcdBackup) -> Option<Timestamp> {
     backup.status.as_ref()?.completion_time.as_ref().map(|time| time.0)
 }
 

@@ -1,0 +1,101 @@
+//! This machine's member of etcd: started alone on the restored data, or added to the one that was. Network.
+
+use std::path::Path;
+
+use etcd_client::MemberAddOptions;
+use lifeboat_etcd::client::{EtcdEndpoint, MemberClient, TlsFiles};
+use lifeboat_etcd::status::{MemberStatus, fetch_member};
+use lifeboat_master::data_volume::layout::MemberAddress;
+use lifeboat_master::kubeadm::master::KubeadmMaster;
+use lifeboat_restore::file::order::FileOrder;
+use lifeboat_restore::host_control::served_etcd::clean_up_restored_etcd;
+use lifeboat_restore::member::decision::initial_cluster;
+use lifeboat_restore::member::manifest::joining_manifest;
+
+use crate::error::RebuildError;
+use crate::machine::{add_static_pod, etcd_directories};
+use crate::waiting::wait_for;
+
+pub async fn connect(url: &str, pki: &Path) -> Result<MemberClient, RebuildError> {
+    let [ca, cert, key] =
+        ["ca.crt", "healthcheck-client.crt", "healthcheck-client.key"].map(|name| pki.join("etcd").join(name));
+    let tls = Some(TlsFiles { ca, cert, key, others: Vec::new() });
+    Ok(MemberClient::connect(&EtcdEndpoint { url: url.to_owned(), tls }).await?)
+}
+
+/// A member that has run must not come back without its data: it would forget its votes. One that was only announced
+/// has no name yet.
+pub fn refuse_known_member(status: &MemberStatus, own: &MemberAddress) -> Result<(), RebuildError> {
+    let mut started = status.members.iter().filter(|member| !member.name.is_empty());
+    match started.find(|member| member.name == own.name || member.peer_urls == own.peer_urls) {
+        None => Ok(()),
+        Some(member) => Err(RebuildError::Refused(format!(
+            "etcd has a member {} at {} already. If that is another machine, give another --node-name. If it is gone, \
+             remove it first (docs/how-to/one-machine.md)",
+            member.name,
+            member.peer_urls.join(", ")
+        ))),
+    }
+}
+
+pub async fn start_alone(master: &KubeadmMaster, url: &str, order: &FileOrder) -> Result<(), RebuildError> {
+    add_static_pod(&master.etcd.file, &master.manifests[&master.etcd.file])?;
+    let etcd = wait_for("etcd", async || {
+        let etcd = connect(url, &master.pki).await?;
+        let status = fetch_member(&etcd).await?;
+        let serves = status.has_leader() && status.cluster_id == order.cluster_id();
+        serves.then_some(etcd).ok_or_else(|| RebuildError::failed("it does not serve the restored data"))
+    })
+    .await?;
+    clean_up_restored_etcd(&etcd, master.discovery.quota, &master.registry()).await?;
+    Ok(())
+}
+
+/// As a learner first: until it has the data, the others do not need it for their quorum.
+pub async fn join(master: &KubeadmMaster, url: &str) -> Result<(), RebuildError> {
+    let (etcd, own) = (connect(url, &master.pki).await?, etcd_directories(master)?.own);
+    // etcd takes one learner at a time, so machines that join at once wait for each other here.
+    let cluster = wait_for("etcd to accept a new member", async || {
+        let members = fetch_member(&etcd).await?.members;
+        if let Some(member) = members.iter().find(|member| member.peer_urls == own.peer_urls) {
+            return Ok(initial_cluster(&members, member.id, &own.name));
+        }
+        if let Some(other) = members.iter().find(|member| member.is_learner) {
+            return Err(RebuildError::Failed(format!(
+                "{} is still joining. If that machine is gone, remove member {} (docs/how-to/one-machine.md)",
+                other.peer_urls.join(", "),
+                other.id
+            )));
+        }
+        let learner = MemberAddOptions::new().with_is_learner();
+        etcd.bounded(etcd.inner().member_add(own.peer_urls.clone(), Some(learner))).await?;
+        Err(RebuildError::failed("it is not listed yet"))
+    })
+    .await?;
+    let manifest = joining_manifest(&master.manifests[&master.etcd.file], &cluster);
+    add_static_pod(&master.etcd.file, &manifest.map_err(RebuildError::Failed)?)?;
+    wait_for("this machine's etcd to catch up", async || {
+        match fetch_member(&etcd).await?.members.iter().find(|member| member.peer_urls == own.peer_urls) {
+            None => Err(RebuildError::failed("somebody removed its member")),
+            Some(member) if member.name.is_empty() => Err(RebuildError::failed("it has not reached the others")),
+            Some(member) if member.is_learner => {
+                Ok(etcd.bounded(etcd.inner().member_promote(member.id.0)).await.map(drop)?)
+            }
+            Some(_) => Ok(()),
+        }
+    })
+    .await
+}
+
+/// In etcd, not through the API: none runs yet, and no webhook or finalizer can be served before the masters are back.
+/// Kubernetes then removes the pods of removed Nodes, so that they start elsewhere.
+pub async fn remove_objects(master: &KubeadmMaster, url: &str, names: &[String]) -> Result<(), RebuildError> {
+    wait_for("etcd", async || {
+        let etcd = connect(url, &master.pki).await?;
+        for name in names {
+            etcd.bounded(etcd.inner().delete(format!("{}{name}", master.registry()), None)).await?;
+        }
+        Ok(())
+    })
+    .await
+}

@@ -1,0 +1,112 @@
+//! Runs this machine's kubeadm. It ends with this process, so that a second run never meets the first one's.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::process::Stdio;
+use std::time::Duration;
+
+use lifeboat_master::data_volume::layout::PRIVATE;
+use lifeboat_master::host::child::child_command;
+use lifeboat_master::host::crashsafe;
+use lifeboat_master::host::files::{HostRoot, read_facts};
+use lifeboat_master::kubeadm::master::KubeadmMaster;
+use tokio::process::Command;
+
+use crate::error::RebuildError;
+use crate::journal::RebuildDirectory;
+use crate::kubeadm_config::KubeadmConfig;
+use crate::plan::RebuildPlan;
+
+/// The longest that it does is to pull the images.
+const PATIENCE: Duration = Duration::from_secs(1800);
+
+pub async fn fetch_version() -> Result<String, RebuildError> {
+    let version = run(&mut kubeadm("version --output short")).await;
+    version.map_err(|error| {
+        RebuildError::Refused(format!("this machine needs kubeadm, the kubelet and a container runtime: {error}"))
+    })
+}
+
+/// Refuses a kubeadm of another minor version than the cluster: it would write another configuration of the kubelet.
+pub fn check_version(kubeadm: &str, cluster: &str) -> Result<(), RebuildError> {
+    let minor = |version: &str| version.trim_start_matches('v').split('.').take(2).collect::<Vec<_>>().join(".");
+    if minor(kubeadm) == minor(cluster) {
+        return Ok(());
+    }
+    Err(RebuildError::Refused(format!(
+        "the cluster runs Kubernetes {cluster}, and this machine has kubeadm {kubeadm}: install kubeadm and the \
+         kubelet {cluster}"
+    )))
+}
+
+/// One phase of `kubeadm init`, such as `certs all`.
+pub async fn run_phase(phase: &str, config: &KubeadmConfig, directory: &RebuildDirectory) -> Result<(), RebuildError> {
+    run(&mut init_phase(phase, config, directory)?).await.map(drop)
+}
+
+/// Writes the ConfigMap `kubeadm-config`, through this machine's API server.
+pub async fn upload_config(config: &KubeadmConfig, directory: &RebuildDirectory) -> Result<(), RebuildError> {
+    run(init_phase("upload-config kubeadm", config, directory)?.arg("--kubeconfig").arg(directory.kubeconfig()))
+        .await
+        .map(drop)
+}
+
+pub async fn run_preflight(
+    plan: &RebuildPlan,
+    directory: &RebuildDirectory,
+    ignored: &[String],
+) -> Result<(), RebuildError> {
+    let master = KubeadmMaster::of_manifests(plan.manifests.clone()).map_err(RebuildError::Refused)?;
+    // That etcd has no data here is known, and `lost+found` of a disk of its own does no harm.
+    let data = master.discovery.data_dir.map(|path| format!("DirAvailable-{}", path.display()).replace('/', "-"));
+    // kubeadm takes `all` only alone.
+    let data = data.filter(|_| !ignored.iter().any(|check| check.eq_ignore_ascii_case("all")));
+    let flags = ignored.iter().chain(&data).map(|check| format!("--ignore-preflight-errors={check}"));
+    run(init_phase("preflight", &plan.kubeadm, directory)?.args(flags)).await.map(drop).map_err(RebuildError::refused)
+}
+
+/// The static pods as kubeadm would write them, by file name. The machine stays as it is.
+pub async fn generate_manifests(
+    config: &KubeadmConfig,
+    directory: &RebuildDirectory,
+) -> Result<BTreeMap<String, String>, RebuildError> {
+    let generated = directory.scratch("manifests");
+    for phase in ["control-plane all --dry-run", "etcd local --dry-run"] {
+        run(init_phase(phase, config, directory)?.env("KUBEADM_INIT_DRYRUN_DIR", &generated)).await?;
+    }
+    Ok(read_facts(&HostRoot::default(), Some(&generated)).manifests)
+}
+
+/// Issues `etcd/healthcheck-client.crt` in a directory that has etcd's CA.
+pub async fn issue_etcd_client(pki: &Path, version: &str) -> Result<(), RebuildError> {
+    // Without a version kubeadm asks the internet for the newest.
+    let mut command = kubeadm("init phase certs etcd-healthcheck-client --kubernetes-version");
+    run(command.arg(version).arg("--cert-dir").arg(pki)).await.map(drop)
+}
+
+fn init_phase(phase: &str, config: &KubeadmConfig, directory: &RebuildDirectory) -> Result<Command, RebuildError> {
+    let file = directory.scratch("kubeadm.yaml");
+    crashsafe::replace_file(&file, config.to_text().as_bytes(), PRIVATE)?;
+    let mut command = kubeadm(&format!("init phase {phase} --config"));
+    command.arg(file);
+    Ok(command)
+}
+
+fn kubeadm(words: &str) -> Command {
+    let mut command = Command::from(child_command("kubeadm"));
+    command.args(words.split(' ')).stdin(Stdio::null()).kill_on_drop(true);
+    command
+}
+
+async fn run(command: &mut Command) -> Result<String, RebuildError> {
+    let ended = tokio::time::timeout(PATIENCE, command.output()).await;
+    let ended = ended.map_err(|_| RebuildError::failed("kubeadm did not end within half an hour"))?;
+    let output = ended.map_err(|error| RebuildError::Failed(format!("kubeadm cannot be started: {error}")))?;
+    if !output.status.success() {
+        return Err(RebuildError::Failed(format!(
+            "kubeadm failed:\n{}",
+            String::from_utf8_lossy(&output.stderr).trim()
+        )));
+    }
+    Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+}

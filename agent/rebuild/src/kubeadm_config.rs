@@ -1,0 +1,172 @@
+//! The configuration that kubeadm's phases get: the cluster's own, with this machine's name and address. Pure.
+
+use std::path::Path;
+
+use lifeboat_master::host::kubelet::DEFAULT_MANIFEST_DIR;
+use lifeboat_master::kubeadm::stored::StoredTaint;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::plan::MachineIdentity;
+
+#[derive(Clone, Serialize, Deserialize)]
+pub struct KubeadmConfig {
+    init: Value,
+    cluster: Value,
+    kubelet: Value,
+}
+
+impl KubeadmConfig {
+    /// Of each kind, the first document in these texts counts.
+    pub fn parse<'t>(texts: impl IntoIterator<Item = &'t str>) -> Result<Self, String> {
+        let texts = texts.into_iter().map(|text| text.trim_start_matches('\u{feff}'));
+        let documents = texts.flat_map(serde_norway::Deserializer::from_str).map(Value::deserialize);
+        let documents: Vec<Value> = documents
+            .collect::<Result<_, _>>()
+            .map_err(|error| format!("kubeadm's configuration is not YAML: {error}"))?;
+        let find = |kind: &str| documents.iter().find(|document| document["kind"] == kind).cloned();
+        let cluster = find("ClusterConfiguration").ok_or(
+            "the backup has no readable ConfigMap kubeadm-config. If ConfigMaps are encrypted at rest, give \
+             --encryption-provider-config; otherwise give the cluster's ClusterConfiguration with --kubeadm-config",
+        )?;
+        if cluster["etcd"]["external"].is_object() {
+            return Err(
+                "the cluster's etcd does not run on its masters (etcd.external): restore it with its own tools".into(),
+            );
+        }
+        let or_empty =
+            |kind, version: &Value| find(kind).unwrap_or_else(|| json!({"apiVersion": version, "kind": kind}));
+        Ok(Self {
+            init: or_empty("InitConfiguration", &cluster["apiVersion"]),
+            kubelet: or_empty("KubeletConfiguration", &json!("kubelet.config.k8s.io/v1beta1")),
+            cluster,
+        })
+    }
+
+    pub fn cluster_name(&self) -> &str {
+        self.cluster["clusterName"].as_str().unwrap_or("kubernetes")
+    }
+
+    pub fn version(&self) -> &str {
+        self.cluster["kubernetesVersion"].as_str().unwrap_or_default()
+    }
+
+    /// None in a cluster that is reached at its only master.
+    pub fn endpoint(&self) -> Option<&str> {
+        self.cluster["controlPlaneEndpoint"].as_str().filter(|endpoint| !endpoint.is_empty())
+    }
+
+    /// kubeadm's default is that it does.
+    pub fn kubelet_rotates_certificates(&self) -> bool {
+        self.kubelet["rotateCertificates"] != false
+    }
+
+    pub fn set_endpoint(&mut self, endpoint: &str) {
+        self.cluster["controlPlaneEndpoint"] = json!(endpoint);
+    }
+
+    /// Makes the API server's certificate good for these names and addresses too.
+    pub fn certify<'n>(&mut self, names: impl IntoIterator<Item = &'n str>) {
+        for name in names {
+            add_to_list(field(&mut self.cluster, &["apiServer", "certSANs"]), json!(name));
+        }
+    }
+
+    /// Files of the old machine that the kubelet would miss, and for which it has defaults. Gives warnings.
+    pub fn drop_missing_kubelet_files(&mut self, exists: impl Fn(&Path) -> bool) -> Vec<String> {
+        let Some(settings) = self.kubelet.as_object_mut() else { return Vec::new() };
+        let dropped = ["tlsCertFile", "tlsPrivateKeyFile", "resolvConf"].into_iter().filter_map(|name| {
+            settings.get(name)?.as_str().filter(|path| !path.is_empty() && !exists(Path::new(path)))?;
+            Some(format!("this machine lacks {}, so the kubelet gets the default for {name}", settings.remove(name)?))
+        });
+        dropped.collect()
+    }
+
+    pub fn set_machine(&mut self, machine: &MachineIdentity, api_port: Option<u16>, taints: &[StoredTaint]) {
+        *field(&mut self.init, &["nodeRegistration", "name"]) = json!(machine.name);
+        *field(&mut self.init, &["localAPIEndpoint", "advertiseAddress"]) = json!(machine.address);
+        if let Some(port) = api_port {
+            *field(&mut self.init, &["localAPIEndpoint", "bindPort"]) = json!(port);
+        }
+        // From the first moment: the restored cluster has pods that wait for a node.
+        self.kubelet["registerWithTaints"] = json!(taints);
+        self.kubelet["staticPodPath"] = json!(DEFAULT_MANIFEST_DIR);
+        if let Some(settings) = self.kubelet.as_object_mut() {
+            settings.remove("providerID");
+        }
+    }
+
+    /// Else the kubelet takes the address of the default route. A `node-ip` that people gave stays.
+    pub fn set_node_address(&mut self, machine: &MachineIdentity) {
+        let is_map = self.init["apiVersion"] == "kubeadm.k8s.io/v1beta3";
+        let flags = field(&mut self.init, &["nodeRegistration", "kubeletExtraArgs"]);
+        let is_listed = flags.as_array().is_some_and(|flags| flags.iter().any(|flag| flag["name"] == "node-ip"));
+        match (is_listed || flags.get("node-ip").is_some(), is_map) {
+            (true, _) => {}
+            (false, true) => *field(flags, &["node-ip"]) = json!(machine.address),
+            (false, false) => add_to_list(flags, json!({"name": "node-ip", "value": machine.address})),
+        }
+    }
+
+    /// JSON is YAML, and leaves no doubt whether `on` or `0755` is text.
+    pub fn to_text(&self) -> String {
+        format!("---\n{}\n---\n{}\n---\n{}\n", self.init, self.cluster, self.kubelet)
+    }
+}
+
+/// The field at this path, with the maps on the way made where they are none.
+fn field<'v>(value: &'v mut Value, path: &[&str]) -> &'v mut Value {
+    path.iter().fold(value, |value, name| {
+        if !value.is_object() {
+            *value = json!({});
+        }
+        &mut value[*name]
+    })
+}
+
+fn add_to_list(list: &mut Value, item: Value) {
+    match list.as_array_mut() {
+        Some(items) if items.contains(&item) => {}
+        Some(items) => items.push(item),
+        None => *list = json!([item]),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn cluster(version: &str, more: &str) -> String {
+        format!("apiVersion: kubeadm.k8s.io/{version}\nkind: ClusterConfiguration\n{more}")
+    }
+
+    #[test]
+    fn the_kubelet_gets_its_address_in_the_form_of_each_version() {
+        let machine = MachineIdentity { name: "new".into(), address: [192, 0, 2, 1].into() };
+        let forms = [
+            ("v1beta3", json!({"node-ip": "192.0.2.1"})),
+            ("v1beta4", json!([{"name": "node-ip", "value": "192.0.2.1"}])),
+        ];
+        for (version, flags) in forms {
+            let mut config = KubeadmConfig::parse([cluster(version, "").as_str()]).unwrap();
+            config.set_node_address(&machine);
+            config.set_node_address(&MachineIdentity { address: [192, 0, 2, 2].into(), ..machine.clone() });
+            assert_eq!(config.init["nodeRegistration"]["kubeletExtraArgs"], flags);
+        }
+    }
+
+    #[test]
+    fn what_people_give_wins_over_the_backup() {
+        let given = format!("\u{feff}# notes\n---\n{}\n---\n", cluster("v1beta4", "clusterName: given"));
+        let config = KubeadmConfig::parse([given.as_str(), &cluster("v1beta4", "clusterName: stored")]).unwrap();
+        assert_eq!(config.cluster_name(), "given");
+    }
+
+    #[test]
+    fn a_cluster_that_cannot_be_rebuilt_is_refused_with_the_cause() {
+        let external = cluster("v1beta4", "etcd: {external: {}}");
+        for (text, words) in [("", "--kubeadm-config"), ("a: [", "not YAML"), (&external, "etcd.external")] {
+            assert!(KubeadmConfig::parse([text]).err().unwrap().contains(words), "{text}");
+        }
+    }
+}

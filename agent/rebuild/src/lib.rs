@@ -1,0 +1,99 @@
+//! `lifeboat rebuild`: a master of a kubeadm cluster on a bare machine, from a backup.
+//!
+//! `survey` reads the backup and the machine and makes a `plan`; `steps` carries that out and notes each step in the
+//! `journal`. It only adds to a machine: one that has etcd's data or a control plane is refused.
+#![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
+
+mod arguments;
+mod cluster_api;
+mod error;
+mod etcd_member;
+mod etcd_tools;
+mod journal;
+mod kubeadm;
+mod kubeadm_config;
+mod kubeconfig;
+mod locations;
+mod machine;
+mod master_files;
+mod node_settings;
+mod old_masters;
+mod plan;
+mod screen;
+mod source;
+mod static_pods;
+mod steps;
+mod stored_cluster;
+mod survey;
+mod waiting;
+
+use std::io::Write;
+
+use jiff::Timestamp;
+use tokio_util::sync::CancellationToken;
+
+pub use self::arguments::RebuildArguments;
+pub use self::error::RebuildError;
+use self::journal::{RebuildDirectory, RebuildJournal};
+use self::old_masters::refuse_living_masters;
+use self::plan::RebuildStep;
+use self::steps::RebuildRun;
+
+/// Shows the plan, and with `--approve` carries it out, or what is left of it.
+pub async fn run_rebuild(
+    arguments: &RebuildArguments,
+    out: &mut (dyn Write + Send),
+    cancel: &CancellationToken,
+) -> Result<(), RebuildError> {
+    let directory = RebuildDirectory::lock(&arguments.state_dir)?;
+    // A terminal that goes away must not end the rebuild.
+    let mut show = |text: &str| drop(out.write_all(text.as_bytes()).and_then(|()| out.flush()));
+    let ran = cancel.run_until_cancelled(Box::pin(rebuild(arguments, &directory, &mut show, cancel))).await;
+    let tidied = directory.tidy();
+    ran.unwrap_or_else(|| Err(RebuildError::failed("interrupted; the same command goes on"))).and(tidied)
+}
+
+async fn rebuild(
+    arguments: &RebuildArguments,
+    directory: &RebuildDirectory,
+    show: &mut dyn FnMut(&str),
+    cancel: &CancellationToken,
+) -> Result<(), RebuildError> {
+    let typed: Vec<_> = std::env::args_os().collect();
+    // One that has ended is told again only to the same command while the master runs. To any other this is a machine
+    // in use.
+    let is_repeated = |plan| arguments.check_same(plan).is_ok() && machine::runs_control_plane();
+    let begun = directory.read_journal()?;
+    let begun = begun.as_ref().filter(|journal| journal.next_step().is_some() || is_repeated(&journal.plan));
+    let mut journal = match begun {
+        Some(journal) => journal.clone(),
+        None => RebuildJournal { plan: survey::make_plan(arguments, directory, cancel).await?, done: Vec::new() },
+    };
+    if journal.next_step().is_some() {
+        show(&screen::plan_text(&journal, Timestamp::now()));
+        arguments.check_same(&journal.plan)?;
+        // Once etcd runs here, what answers at the endpoint may be this machine.
+        if !journal.done.contains(&RebuildStep::StartEtcd) && !arguments.old_masters_gone {
+            refuse_living_masters(&journal.plan.must_be_silent).await?;
+        }
+        if !arguments.approve {
+            show(&screen::approval_text(&journal.plan, &typed));
+            return Ok(());
+        }
+    }
+    if begun.is_none() {
+        show("kubeadm checks this machine and pulls the images\n");
+        kubeadm::run_preflight(&journal.plan, directory, &arguments.ignore_preflight_errors).await?;
+    }
+    while let Some(step) = journal.next_step() {
+        show(&format!("[{}/{}] {}\n", journal.done.len() + 1, journal.plan.steps().len(), step.words()));
+        let run = RebuildRun::new(&journal.plan, arguments, directory, cancel)?;
+        run.carry_out(step).await.map_err(|error| {
+            RebuildError::Failed(format!("{error}\nWhen that is mended, the same command goes on from this step."))
+        })?;
+        journal.done.push(step);
+        directory.write_journal(&journal)?;
+    }
+    show(&screen::outcome_text(&journal.plan, &typed));
+    Ok(())
+}

@@ -1,0 +1,148 @@
+//! What a rebuild makes of a machine, and in which steps. Plain data: once approved, it is all that the steps go by.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use jiff::Timestamp;
+use lifeboat_crds::BackupId;
+use lifeboat_crds::marker::RebuildRecord;
+use lifeboat_master::kubeadm::files::HostFiles;
+use lifeboat_master::kubeadm::stored::{NODES, StoredNodeMetadata};
+use lifeboat_restore::file::order::FileOrder;
+use serde::{Deserialize, Serialize};
+
+use crate::kubeadm_config::KubeadmConfig;
+
+#[derive(Clone, Serialize, Deserialize)]
+pub struct RebuildPlan {
+    /// Absent with `--file` or `--pki` alone.
+    pub backup: Option<SourceBackup>,
+    pub machine: MachineIdentity,
+    pub role: MasterRole,
+    /// `HOST:PORT` of the API from now on.
+    pub endpoint: String,
+    /// `HOST:PORT` of everything that would answer if the old control plane lived.
+    pub must_be_silent: Vec<String>,
+    pub kubeadm: KubeadmConfig,
+    /// Keys and settings that the machine does not have yet. Never in the journal, which begins when they are written.
+    #[serde(skip)]
+    pub files: HostFiles,
+    /// Static pods by file name, for this machine's name and address.
+    pub manifests: BTreeMap<String, String>,
+    pub node: StoredNodeMetadata,
+    pub warnings: Vec<String>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub struct SourceBackup {
+    pub id: BackupId,
+    /// Of its EtcdBackup.
+    pub name: String,
+    pub time: Timestamp,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MachineIdentity {
+    pub name: String,
+    pub address: IpAddr,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub enum MasterRole {
+    /// Its etcd starts alone, from the snapshot.
+    First(Box<FirstMaster>),
+    /// Its etcd gets the data from the member at this client URL.
+    Joining { etcd_url: String },
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub struct FirstMaster {
+    /// UID of kube-system.
+    pub cluster: Option<String>,
+    pub order: FileOrder,
+    pub old_endpoint: String,
+    /// Names of the old masters.
+    pub old_nodes: Vec<String>,
+    /// Their ids in `owner.json`.
+    pub old_hosts: Vec<String>,
+    /// Keys of the records of their unfinished backups. A schedule would wait for those, and leave out the run that is
+    /// due. An archive that was completed gets its record back from the next listing.
+    pub running_backups: Vec<String>,
+    /// What `owner.json` said of an earlier rebuild when the plan was made.
+    pub last_rebuild: Option<RebuildRecord>,
+    pub leaves_locations: bool,
+}
+
+/// Each may be cut off anywhere and run again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RebuildStep {
+    WriteFiles,
+    IssueCertificates,
+    RemoveOldNodes,
+    StartKubelet,
+    RestoreData,
+    TakeLocation,
+    JoinOwners,
+    StartEtcd,
+    StartControlPlane,
+    MoveEndpoint,
+    RegisterNode,
+    TakeOtherLocations,
+}
+
+impl RebuildPlan {
+    pub fn steps(&self) -> Vec<RebuildStep> {
+        use RebuildStep::*;
+        // Old Nodes go before this kubelet reaches any API server: it would adopt the one of its name.
+        let Some(first) = self.first() else {
+            let mut steps = vec![WriteFiles, IssueCertificates, RemoveOldNodes, StartKubelet, StartEtcd];
+            steps.extend(self.backup.is_some().then_some(JoinOwners));
+            steps.extend([StartControlPlane, RegisterNode]);
+            return steps;
+        };
+        let mut steps = vec![WriteFiles, IssueCertificates, StartKubelet, RestoreData];
+        steps.extend((self.backup.is_some() && !first.leaves_locations).then_some(TakeLocation));
+        steps.extend([StartEtcd, RemoveOldNodes, StartControlPlane]);
+        steps.extend(self.has_new_endpoint().then_some(MoveEndpoint));
+        steps.push(RegisterNode);
+        steps.extend((!first.leaves_locations).then_some(TakeOtherLocations));
+        steps
+    }
+
+    pub fn first(&self) -> Option<&FirstMaster> {
+        match &self.role {
+            MasterRole::First(first) => Some(first),
+            MasterRole::Joining { .. } => None,
+        }
+    }
+
+    pub fn has_new_endpoint(&self) -> bool {
+        self.first().is_some_and(|first| first.old_endpoint != self.endpoint)
+    }
+
+    /// What goes with the old masters, by keys below the API server's prefix.
+    pub fn removed_objects(&self) -> Vec<String> {
+        let nodes = self.first().into_iter().flat_map(|first| &first.old_nodes).chain([&self.machine.name]);
+        let backups = self.first().into_iter().flat_map(|first| first.running_backups.clone());
+        nodes.map(|name| format!("{NODES}{name}")).chain(backups).collect()
+    }
+}
+
+impl RebuildStep {
+    pub const fn words(self) -> &'static str {
+        match self {
+            Self::WriteFiles => "write the cluster's keys and settings",
+            Self::IssueCertificates => "issue certificates and kubeconfigs for this machine",
+            Self::RemoveOldNodes => "remove the Node objects of replaced masters",
+            Self::StartKubelet => "start the kubelet",
+            Self::RestoreData => "restore etcd's data",
+            Self::TakeLocation => "take the location over from the old masters",
+            Self::JoinOwners => "share the location with the first master",
+            Self::StartEtcd => "start etcd",
+            Self::StartControlPlane => "start the API server and the other static pods",
+            Self::MoveEndpoint => "write the new endpoint into kubeadm-config, cluster-info and kube-proxy",
+            Self::RegisterNode => "register this machine as a master",
+            Self::TakeOtherLocations => "take over whatever other location the old masters wrote to",
+        }
+    }
+}

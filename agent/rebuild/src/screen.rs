@@ -1,0 +1,128 @@
+//! What `lifeboat rebuild` prints: the plan, and what to type next. Names from the backup stay text.
+
+use std::ffi::OsString;
+use std::path::Path;
+
+use jiff::Timestamp;
+use lifeboat_decisions::screen::{ScreenText, age};
+use lifeboat_master::host::kubelet::DEFAULT_MANIFEST_DIR;
+use lifeboat_master::host::shell_words::shell_word;
+
+use crate::journal::RebuildJournal;
+use crate::old_masters::address_in;
+use crate::plan::{MasterRole, RebuildPlan, SourceBackup};
+
+const WIDTH: usize = 100;
+/// What the first master's command says of that machine alone.
+const OWN_FLAGS: [&str; 5] = ["--backup", "--node-name", "--address", "--endpoint", "--file"];
+const OWN_SWITCHES: [&str; 3] = ["--approve", "--old-masters-gone", "--leave-location"];
+
+pub fn plan_text(RebuildJournal { plan, done }: &RebuildJournal, now: Timestamp) -> String {
+    let mut screen = ScreenText::new(WIDTH);
+    let mut row = |name: &str, text: &str| screen.item(&format!("{name:<13}"), text);
+    let uid = plan.first().and_then(|first| first.cluster.as_ref()).map(|uid| format!(" ({uid})")).unwrap_or_default();
+    row("Cluster", &format!("{}{uid}, Kubernetes {}", plan.kubeadm.cluster_name(), plan.kubeadm.version()));
+    if let Some(SourceBackup { id, name: _, time }) = &plan.backup {
+        row("Backup", &format!("{id}, taken {} ago, at {time:.0}", age(*time, now)));
+    }
+    let machine = format!("{} at {}", plan.machine.name, plan.machine.address);
+    match &plan.role {
+        MasterRole::Joining { etcd_url } => row("This machine", &format!("{machine} joins the etcd at {etcd_url}")),
+        MasterRole::First(first) => {
+            row("Snapshot", &format!("revision {}, verified. Later changes are lost", first.order.snapshot.revision));
+            row("Old masters", &first.old_nodes.join(", "));
+            row("This machine", &format!("{machine} becomes the first master"));
+            let before =
+                if plan.has_new_endpoint() { format!("was {}", first.old_endpoint) } else { "as before".into() };
+            row("Endpoint", &format!("{} ({before})", plan.endpoint));
+        }
+    }
+    if done.is_empty() {
+        screen.gap();
+        screen.paragraph("Files");
+        let pods = plan.manifests.keys().map(|name| Path::new(DEFAULT_MANIFEST_DIR).join(name));
+        plan.files.keys().cloned().chain(pods).for_each(|path| screen.item("  ", &path.to_string_lossy()));
+    }
+    screen.gap();
+    screen.paragraph("Steps");
+    for (number, step) in (1..).zip(plan.steps()) {
+        screen.item(
+            &format!("{number:>3}. "),
+            &format!("{}{}", step.words(), if done.contains(&step) { ": done" } else { "" }),
+        );
+    }
+    screen.gap();
+    for warning in &plan.warnings {
+        screen.item("Warning: ", warning);
+        screen.gap();
+    }
+    screen.into_text()
+}
+
+/// `typed` is this command's line. The backup is named, so that no newer one takes its place unseen.
+pub fn approval_text(plan: &RebuildPlan, typed: &[OsString]) -> String {
+    format!("Nothing was changed. To do it:\n\n  {} --approve\n", command_line(plan, typed, &["--backup"], &[]))
+}
+
+pub fn outcome_text(plan: &RebuildPlan, typed: &[OsString]) -> String {
+    let RebuildPlan { machine, endpoint, .. } = plan;
+    let done = format!("\n{} is a master, and its API server answers.", machine.name);
+    if plan.first().is_none() {
+        return done + "\n";
+    }
+    let join = command_line(plan, typed, &OWN_FLAGS, &OWN_SWITCHES);
+    let (on_workers, for_people) = match plan.has_new_endpoint() {
+        true => (
+            format!("sed -i 's#server: .*#server: https://{endpoint}#' /etc/kubernetes/kubelet.conf && "),
+            " Put it into people's kubeconfigs, and wherever else the old one is named.",
+        ),
+        false => (String::new(), ""),
+    };
+    let route = match address_in(endpoint) == Some(machine.address) {
+        true => format!("The endpoint is {endpoint}"),
+        false => format!("Make the endpoint {endpoint} lead to {}", machine.address),
+    };
+    format!(
+        "{done} Next:\n\n\
+         1. {route}.{for_people}\n   \
+         Then `kubectl --kubeconfig /etc/kubernetes/admin.conf get nodes` shows the cluster.\n\
+         2. On each further master (it takes three to bear a failure), with the same program and files:\n\n  \
+         {join} --join {address} --approve\n\n\
+         3. On each worker:\n\n  {on_workers}systemctl restart kubelet\n\n\
+         4. See that backups go on: `kubectl get etcdbs,etcdb -A`.\n\
+         5. Remove the keys that you brought from these machines, and keep the old masters switched off.\n\n\
+         Persistent volumes are not restored: they are as they were when the masters were lost.\n",
+        address = machine.address,
+    )
+}
+
+fn command_line(plan: &RebuildPlan, typed: &[OsString], flags: &[&str], switches: &[&str]) -> String {
+    let backup = plan.backup.iter().flat_map(|backup| ["--backup".to_owned(), shell_word(backup.id.as_str())]);
+    words_without(typed, flags, switches).into_iter().chain(backup).collect::<Vec<_>>().join(" ")
+}
+
+fn words_without(typed: &[OsString], flags: &[&str], switches: &[&str]) -> Vec<String> {
+    let (mut typed, mut kept) = (typed.iter(), Vec::new());
+    while let Some(word) = typed.next() {
+        let text = word.to_string_lossy();
+        if flags.contains(&&*text) {
+            typed.next();
+        } else if !switches.contains(&&*text) && !text.split_once('=').is_some_and(|(flag, _)| flags.contains(&flag)) {
+            kept.push(shell_word(word));
+        }
+    }
+    kept
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn further_masters_get_the_line_without_what_is_this_machines() {
+        let typed =
+            ["lifeboat", "rebuild", "--address=192.0.2.1", "--approve", "--pki", "my keys", "--file", "etcd.db"];
+        let kept = words_without(&typed.map(OsString::from), &OWN_FLAGS, &OWN_SWITCHES);
+        assert_eq!(kept.join(" "), "lifeboat rebuild --pki 'my keys'");
+    }
+}

@@ -1,0 +1,171 @@
+//! An old master's static pods, for a new machine. What people changed in them by hand stays. Pure.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+
+use lifeboat_master::host::endpoint::{address_of, host_and_port};
+use lifeboat_master::host::pod_document::PodDocument;
+use lifeboat_master::host::static_pod::parse_static_pod;
+use lifeboat_master::kubeadm::master::KubeadmMaster;
+
+use crate::plan::MachineIdentity;
+
+/// Tokens carry these values, and are void if they change.
+const FLAGS_OF_TOKENS: [&str; 2] = ["service-account-issuer", "api-audiences"];
+
+/// The addresses that a master advertises, the API server's first.
+pub fn own_addresses(master: &KubeadmMaster) -> Vec<IpAddr> {
+    let urls = master.discovery.peer_urls.iter().chain(&master.discovery.advertise_client_urls);
+    let hosts = urls.filter_map(|url| Some(host_and_port(url)?.0));
+    let addresses =
+        master.api_server.arguments.get("advertise-address").into_iter().chain(hosts).filter_map(address_of);
+    addresses.filter(|address| !address.is_loopback() && !address.is_unspecified()).collect()
+}
+
+/// The URL of a list's first one at another address.
+pub fn url_at(urls: &[String], address: IpAddr, default_port: u16) -> String {
+    let port = urls.first().and_then(|url| host_and_port(url)).map_or(default_port, |(_, port)| port);
+    format!("https://{}", SocketAddr::new(address, port))
+}
+
+/// etcd is told that it is alone and has been a member before: without data it then fails, and begins no empty cluster.
+pub fn move_manifests(old: &KubeadmMaster, machine: &MachineIdentity) -> Result<BTreeMap<String, String>, String> {
+    let addresses = own_addresses(old);
+    if let Some(address) = addresses.iter().find(|address| address.is_ipv4() != machine.address.is_ipv4()) {
+        return Err(format!(
+            "the old master had {address}: give an --address of the same family, not {}",
+            machine.address
+        ));
+    }
+    let peer_url = url_at(&old.discovery.peer_urls, machine.address, 2380);
+    let client_url = url_at(&old.discovery.advertise_client_urls, machine.address, 2379);
+    let mut manifests = BTreeMap::new();
+    for (file, text) in old.manifests.iter().filter(|(file, text)| !is_copy(old, file, text)) {
+        let mut text = replace_addresses(text, &addresses, machine.address);
+        if *file == old.etcd.file {
+            // The supervisor is a program of the host, which a bare machine lacks.
+            let mut pod = PodDocument::parse(&text).map_err(|error| error.to_string())?;
+            pod.bypass_supervisor();
+            text = with_flags(
+                &pod.to_text(),
+                "etcd",
+                &[
+                    ("name", Some(&machine.name)),
+                    ("advertise-client-urls", Some(&client_url)),
+                    ("initial-advertise-peer-urls", Some(&peer_url)),
+                    ("initial-cluster", Some(&format!("{}={peer_url}", machine.name))),
+                    ("initial-cluster-state", Some("existing")),
+                    ("force-new-cluster", None),
+                ],
+            )?;
+        } else if *file == old.api_server.file && old.discovery.is_api_server_loopback == Some(false) {
+            text = with_flags(&text, "kube-apiserver", &[("etcd-servers", Some(&client_url))])?;
+        } else if let Some(name) = &old.discovery.name {
+            text = replace_variables(&text, name, &machine.name);
+        }
+        manifests.insert(file.clone(), text);
+    }
+    Ok(manifests)
+}
+
+/// A file such as `etcd.yaml.bak`, which would start a second pod with the old flags.
+fn is_copy(master: &KubeadmMaster, file: &str, text: &str) -> bool {
+    let originals = [&master.etcd, &master.api_server];
+    parse_static_pod(text)
+        .is_ok_and(|pod| originals.iter().any(|server| server.pod.name == pod.name && server.file != file))
+}
+
+/// `None` takes a flag away.
+pub fn with_flags(manifest: &str, program: &str, flags: &[(&str, Option<&str>)]) -> Result<String, String> {
+    let mut pod = PodDocument::parse(manifest).map_err(|error| error.to_string())?;
+    for (flag, value) in flags {
+        pod.overrule(program, flag, *value);
+    }
+    Ok(pod.to_text())
+}
+
+/// Variables that are the old master's name, as kube-vip's identity in its election.
+fn replace_variables(manifest: &str, old: &str, new: &str) -> String {
+    let is_name =
+        |line: &str| line.trim().strip_prefix("value: ").is_some_and(|value| value.trim_matches(['"', '\'']) == old);
+    let replace = |line: &str| match line.rsplit_once(old).filter(|_| is_name(line)) {
+        Some((before, after)) => format!("{before}{new}{after}"),
+        None => line.to_owned(),
+    };
+    manifest.split_inclusive('\n').map(replace).collect()
+}
+
+/// Replaces whole addresses: 10.0.0.1 is not in 10.0.0.11.
+pub fn replace_addresses(text: &str, old: &[IpAddr], new: IpAddr) -> String {
+    let is_part =
+        |character: char| character.is_ascii_alphanumeric() || character == if new.is_ipv4() { '.' } else { ':' };
+    let mut replaced = String::with_capacity(text.len());
+    for line in text.split_inclusive('\n') {
+        let stays = FLAGS_OF_TOKENS.iter().any(|flag| line.trim_start_matches([' ', '-', '"', '\'']).starts_with(flag));
+        for piece in line.split_inclusive(|character| !is_part(character)) {
+            let (word, separator) = piece.split_at(piece.trim_end_matches(|character| !is_part(character)).len());
+            match word.parse() {
+                Ok(address) if old.contains(&address) && !stays => replaced += &format!("{new}{separator}"),
+                Ok(_) | Err(_) => replaced += piece,
+            }
+        }
+    }
+    replaced
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use lifeboat_master::host::files::{HostRoot, read_facts};
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
+    use super::*;
+
+    #[test]
+    fn static_pods_of_every_kubeadm_move_to_a_new_machine() {
+        let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/data/kubeadm").read_dir().unwrap();
+        let samples: Vec<_> = samples.map(|entry| entry.unwrap().path()).filter(|path| path.is_dir()).collect();
+        assert!(samples.len() > 10);
+        for sample in samples {
+            let mut manifests = read_facts(&HostRoot::default(), Some(&sample)).manifests;
+            manifests.insert("etcd.yaml.bak".into(), manifests["etcd.yaml"].clone());
+            let old = KubeadmMaster::of_manifests(manifests).unwrap();
+            let address = if own_addresses(&old)[0].is_ipv4() { "198.51.100.7" } else { "2001:db8::7" };
+            let machine = MachineIdentity { name: "new".into(), address: address.parse().unwrap() };
+            let new = KubeadmMaster::of_manifests(move_manifests(&old, &machine).unwrap()).unwrap();
+            assert_eq!(own_addresses(&new), [machine.address; 3], "{sample:?}");
+            assert_eq!(new.discovery.initial_cluster, [format!("new={}", new.discovery.peer_urls[0])]);
+            assert_eq!((new.discovery.quota, new.discovery.is_supervised), (old.discovery.quota, false));
+            assert_eq!(new.manifests.keys().collect::<Vec<_>>(), ["etcd.yaml", "kube-apiserver.yaml"]);
+            assert!(
+                new.manifests.values().all(|text| !text.contains(&own_addresses(&old)[0].to_string())),
+                "{sample:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_variable_that_names_the_master_names_the_new_one() {
+        let variables = |name| format!("- name: a\n  value: \"{name}\"\n- name: peers\n  value: a,b\n");
+        assert_eq!(replace_variables(&variables("a"), "a", "new"), variables("new"));
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn only_the_very_address_is_replaced(old in 0..30_u8, new: u8, other in 30..=255_u8, is_v6: bool) {
+            let address = |last: u8| -> IpAddr {
+                if is_v6 { [0x2001, 0xdb8, 0, 0, 0, 0, 0, u16::from(last)].into() } else { [192, 0, 2, last].into() }
+            };
+            let text = |own: u8| {
+                let [own, other, issuer] = [own, other, old].map(|last| SocketAddr::new(address(last), 2379));
+                let urls = format!("- --urls=https://{other},https://{own}");
+                format!("{urls}\r\n- --service-account-issuer=https://{issuer}\né: {}", own.ip())
+            };
+            prop_assert_eq!(replace_addresses(&text(old), &[address(old)], address(new)), text(new));
+        }
+    }
+}

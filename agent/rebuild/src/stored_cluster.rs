@@ -1,0 +1,147 @@
+//! The few objects that say how the cluster was set up, read from a snapshot or from the etcd that was rebuilt first.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::fs::File;
+use std::path::Path;
+
+use etcd_client::{GetOptions, KeyValue, SortOrder, SortTarget};
+use lifeboat_crds::EtcdBackup;
+use lifeboat_etcd::client::MemberClient;
+use lifeboat_master::data_volume::at_rest::{AtRestKeys, DecryptError, key_label};
+use lifeboat_master::data_volume::identity::prefix_of_key;
+use lifeboat_master::data_volume::stored_object::{StoredObject, decode_object, read_object};
+use lifeboat_master::kubeadm::stored::{
+    CLUSTER_INFO, KUBEADM_CONFIG, KUBELET_CONFIG, NODE_LEASES, NODES, ROOT_CA, StoredConfigMap, StoredNode,
+};
+use lifeboat_snapshot::{StoredVersion, visit_keys, visit_versions};
+use serde_json::Value;
+
+use crate::error::RebuildError;
+
+pub const KUBE_SYSTEM: &str = "/namespaces/kube-system";
+pub const DEFAULT_REGISTRY: &str = "/registry";
+const SECRETS: &str = "/secrets/";
+const ETCD_BACKUPS: &str = "/etcd.lifeboat.dev/etcdbackups/";
+const ETCD_MEMBERS: &str = "/etcd.lifeboat.dev/etcdmembers/";
+
+pub struct StoredCluster {
+    registry: String,
+    /// As etcd holds them, by their keys below `registry`.
+    values: BTreeMap<String, Vec<u8>>,
+    /// One object, with its key in etcd, for each key that something is encrypted with.
+    samples: BTreeMap<String, (Vec<u8>, Vec<u8>)>,
+    /// The key that the newest Secret is encrypted with, which the API servers write with.
+    current_key: Option<String>,
+    keys: AtRestKeys,
+}
+
+impl StoredCluster {
+    /// Reads the file twice: only at its end is it known which version of an object is the last. Blocking.
+    pub fn read_snapshot(path: &Path, nodes: &[&str], keys: AtRestKeys) -> Result<Self, RebuildError> {
+        let mut file = File::open(path).map_err(RebuildError::unreadable(path))?;
+        let (mut registry, mut newest) = (None, HashMap::new());
+        let listed = visit_keys(&mut file, &mut |version| {
+            registry = prefix_of_key(version.key).or(registry.take());
+            newest.insert(version.key.to_vec(), version.mod_revision);
+        });
+        listed.map_err(RebuildError::failed)?;
+        let registry = registry.ok_or_else(|| RebuildError::refused("the snapshot holds no objects of Kubernetes"))?;
+        let (wanted, mut values, mut samples) = (wanted_keys(nodes), BTreeMap::new(), BTreeMap::new());
+        let mut current_key = None;
+        let read = visit_versions(&mut file, &mut |StoredVersion { version, value, create_revision: _ }| {
+            let is_live = !version.is_tombstone && newest.get(version.key) == Some(&version.mod_revision);
+            let name = std::str::from_utf8(version.key).ok().and_then(|key| key.strip_prefix(&registry));
+            let Some(name) = name.filter(|_| is_live) else { return };
+            if wanted.contains(name) || name.starts_with(ETCD_MEMBERS) || name.starts_with(ETCD_BACKUPS) {
+                values.insert(name.to_owned(), value.to_vec());
+            }
+            if name.starts_with(SECRETS) {
+                current_key = key_label(value);
+            }
+            if let Some(label) = key_label(value) {
+                samples.entry(label).or_insert_with(|| (version.key.to_vec(), value.to_vec()));
+            }
+        });
+        read.map_err(RebuildError::failed)?;
+        Ok(Self { registry, values, samples, current_key, keys })
+    }
+
+    pub async fn fetch(
+        etcd: &MemberClient,
+        registry: String,
+        nodes: &[&str],
+        keys: AtRestKeys,
+    ) -> Result<Self, RebuildError> {
+        let mut values = BTreeMap::new();
+        for name in wanted_keys(nodes) {
+            let mut found = etcd.bounded(etcd.inner().get(format!("{registry}{name}"), None)).await?;
+            values.extend(found.take_kvs().pop().map(|object| (name, object.into_key_value().1)));
+        }
+        let newest = GetOptions::new().with_prefix().with_sort(SortTarget::Mod, SortOrder::Descend).with_limit(1);
+        let secret =
+            etcd.bounded(etcd.inner().get(format!("{registry}{SECRETS}"), Some(newest))).await?.take_kvs().pop();
+        let current_key = secret.as_ref().and_then(|secret| key_label(secret.value()));
+        let samples = current_key.clone().zip(secret.map(KeyValue::into_key_value)).into_iter().collect();
+        Ok(Self { registry, values, samples, current_key, keys })
+    }
+
+    /// Nothing also where the object cannot be decrypted, here and below.
+    pub fn config_map_entry(&self, name: &str, entry: &str) -> Option<String> {
+        decode_object::<StoredConfigMap>(&self.plain(name)?)?.data.remove(entry)
+    }
+
+    pub fn node(&self, name: &str) -> Option<StoredNode> {
+        decode_object(&self.plain(&format!("{NODES}{name}"))?)
+    }
+
+    pub fn object(&self, name: &str) -> Option<StoredObject> {
+        read_object(&self.plain(name)?)
+    }
+
+    /// The ids by which locations know the masters.
+    pub fn host_ids(&self) -> Vec<String> {
+        let members = self.values.keys().filter(|name| name.starts_with(ETCD_MEMBERS));
+        let members = members.filter_map(|name| serde_json::from_slice::<Value>(&self.plain(name)?).ok());
+        members.filter_map(|member| Some(member["status"]["hostId"].as_str()?.to_owned())).collect()
+    }
+
+    /// Keys of the schedules' runs that were under way, as the one that took this very snapshot.
+    pub fn running_backups(&self) -> Vec<String> {
+        let is_running = |name: &&String| {
+            let backup = self.plain(name).and_then(|object| serde_json::from_slice::<EtcdBackup>(&object).ok());
+            backup.is_some_and(|backup| backup.slot().is_some() && !backup.is_imported() && !backup.has_ended())
+        };
+        self.values.keys().filter(|name| name.starts_with(ETCD_BACKUPS)).filter(is_running).cloned().collect()
+    }
+
+    /// Refuses keys that cannot read the newest Secret; gives warnings for the rest. What a rotation left behind was
+    /// unreadable in the old cluster too, and must not keep it from coming back.
+    pub fn check_readable(&self, keys: &AtRestKeys) -> Result<Vec<String>, RebuildError> {
+        let mut warnings = Vec::new();
+        for (label, (path, value)) in &self.samples {
+            let object = String::from_utf8_lossy(path);
+            match keys.decrypt(path, value) {
+                Ok(_) => {}
+                Err(DecryptError::Kms(name)) => {
+                    warnings.push(format!("the KMS plugin {name} must run on this machine"))
+                }
+                Err(error @ DecryptError::NoKey(_)) if self.current_key.as_ref() == Some(label) => {
+                    return Err(RebuildError::Refused(format!(
+                        "{object} cannot be read: {error}. Give the old masters' file with --encryption-provider-config"
+                    )));
+                }
+                Err(error @ DecryptError::NoKey(_)) => warnings.push(format!("{object} cannot be read: {error}")),
+            }
+        }
+        Ok(warnings)
+    }
+
+    fn plain(&self, name: &str) -> Option<Vec<u8>> {
+        self.keys.decrypt(format!("{}{name}", self.registry).as_bytes(), self.values.get(name)?).ok()
+    }
+}
+
+fn wanted_keys(nodes: &[&str]) -> BTreeSet<String> {
+    let of_nodes = nodes.iter().flat_map(|name| [format!("{NODES}{name}"), format!("{NODE_LEASES}{name}")]);
+    of_nodes.chain([KUBEADM_CONFIG, KUBELET_CONFIG, ROOT_CA, CLUSTER_INFO, KUBE_SYSTEM].map(str::to_owned)).collect()
+}
