@@ -112,9 +112,13 @@ pub trait Controller: Send + Sync + 'static {
 
 /// Runs a controller until `shutdown`; reconciles that have begun end by themselves.
 pub async fn run_controller<C: Controller>(context: Arc<ControllerContext>, shutdown: CancellationToken) {
+    let store = C::store(&context.stores).clone();
+    // Without its CRD a store never becomes ready, and the applier would not end with its queue.
+    if shutdown.run_until_cancelled(store.wait_until_ready()).await.is_none() {
+        return;
+    }
     let queue = queue::<C>(context.stores.clone()).take_until(shutdown.cancelled_owned());
     let config = controller::Config::default().concurrency(C::CONCURRENCY);
-    let store = C::store(&context.stores).clone();
     applier(reconcile_one::<C>, retry_later::<C>, context.clone(), store, queue, config)
         .for_each(|result| {
             match result {

@@ -143,7 +143,8 @@ impl FoundInBoth {
             kinds.insert(ObjectKind::new("", "PersistentVolume"));
         }
         let unread = kinds.iter().filter_map(|kind| self.living.unread.get(kind));
-        unread.map(|words| format!("it is not known what exists: {words}")).collect()
+        let other = self.is_of_another_cluster().then(|| "the backup is of ANOTHER CLUSTER than this one".to_owned());
+        other.into_iter().chain(unread.map(|words| format!("it is not known what exists: {words}"))).collect()
     }
 }
 

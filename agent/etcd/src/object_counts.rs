@@ -17,14 +17,19 @@ pub async fn count_objects(
     registry: &str,
     revision: i64,
 ) -> Result<BTreeMap<String, i64>, EtcdError> {
-    // `0` follows `/`, so it ends a directory.
-    let (prefix, end) = (format!("{registry}/"), format!("{registry}0"));
+    let prefix = format!("{registry}/");
     let options = || GetOptions::new().with_revision(revision).with_serializable();
     let (mut keys, mut from, mut counts) = (client.inner().kv_client(), prefix.clone().into_bytes(), BTreeMap::new());
+    // etcd walks the whole range of a question in its index, whatever the limit: so one initial at a time.
+    let mut ends = (b'b'..=b'{').map(|initial| [prefix.as_bytes(), &[initial]].concat()).peekable();
     for _ in 0..MOST_DIRECTORIES {
+        let Some(end) = ends.peek() else { break };
         let first = options().with_range(end.clone()).with_keys_only().with_limit(1);
         let found = client.bounded(keys.get(from, Some(first))).await?;
-        let Some(key) = found.kvs().first().map(|entry| entry.key()) else { break };
+        let Some(key) = found.kvs().first().map(|entry| entry.key()) else {
+            from = ends.next().unwrap_or_default();
+            continue;
+        };
         let Some(directory) = key.strip_prefix(prefix.as_bytes()).and_then(directory_of) else {
             from = [key, &[0]].concat();
             continue;
@@ -32,6 +37,7 @@ pub async fn count_objects(
         let all = options().with_prefix().with_count_only();
         let count = client.bounded(keys.get(format!("{prefix}{directory}/"), Some(all))).await?.count();
         counts.insert(directory.to_owned(), count);
+        // `0` follows `/`, so it ends a directory.
         from = format!("{prefix}{directory}0").into_bytes();
     }
     Ok(counts)

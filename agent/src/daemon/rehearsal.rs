@@ -46,6 +46,13 @@ pub async fn prove_opened(
         let count = count_kind(&backup.api(kind, ""), revision).await.map_err(|error| unlisted(kind, error))?;
         listed.insert(directory_of(&kind.kind.group, &kind.plural, &custom), count);
     }
+    let has_definition = |directory: &&String| {
+        directory.split_once('/').is_some_and(|(group, plural)| custom.contains(&format!("{plural}.{group}")))
+    };
+    let mut defined = stored.into_iter().flat_map(BTreeMap::keys).filter(has_definition);
+    if let Some(directory) = defined.find(|directory| !listed.contains_key(*directory)) {
+        return Err(format!("the backup holds {directory}, and an API server does not serve them: look at their CRD"));
+    }
     compare_counts(&listed, stored)
 }
 

@@ -22,6 +22,8 @@ use crate::{SILENCE, TrackedAgent};
 
 /// Nothing wakes a recovery when an agent falls silent, or a grace ends.
 const LOOK_AGAIN: Duration = Duration::from_secs(15);
+const OTHER_PLAN: &str = "spec.approval is not the code of this plan. If you approved an earlier one, the cluster has \
+    changed or the run was interrupted, and some objects may be back already. ";
 
 /// What is known around a recovery.
 #[derive(Clone, Debug, PartialEq)]
@@ -148,7 +150,7 @@ fn advance(
         Some(words) => {
             // An approval that is withdrawn stops the agent.
             status.assignment = None;
-            let other = if spec.approval.is_empty() { "" } else { "spec.approval is not the code of this plan. " };
+            let other = if spec.approval.is_empty() { "" } else { OTHER_PLAN };
             return ReadyState::waiting(Reason::AwaitingApproval, format!("{other}{words}"));
         }
     };

@@ -1,5 +1,5 @@
 //! A copy of a snapshot as it goes into the encryption, left on the master for a rehearsal. Writes one file, and gives
-//! that up rather than fail or hold up the backup.
+//! that up when the disk fails, or has held the backup up for too long.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
