@@ -1,6 +1,9 @@
 //! `docs/reference/kubectl-lifeboat.md` is what the command line says of itself. `LIFEBOAT_WRITE_REFERENCE=1` writes it
 //! (`make gen`).
 
+#[path = "../../agent/tests/support/manual.rs"]
+mod manual;
+
 use std::path::Path;
 
 use clap::{Arg, Command, CommandFactory};
@@ -119,4 +122,9 @@ fn the_krew_manifest_is_whole_once_it_is_filled() {
     // krew's own rules: a short description has less than 50 characters, and a plugin is called as its program.
     assert!(manifest["spec"]["shortDescription"].as_str().unwrap().len() < 50);
     assert!(platforms.iter().all(|platform| platform["bin"].as_str().unwrap().starts_with("kubectl-lifeboat")));
+}
+
+#[test]
+fn every_command_line_of_the_manual_is_accepted() {
+    assert!(manual::parse_documented_commands::<PluginCli>("kubectl lifeboat") >= 5);
 }

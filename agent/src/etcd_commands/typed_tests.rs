@@ -1,6 +1,9 @@
 //! What administrators type on a master that is laid out in a temporary directory. Nothing runs there: no etcd, no pod,
 //! no kubelet.
 
+#[path = "../../tests/support/manual.rs"]
+mod manual;
+
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
@@ -122,4 +125,9 @@ async fn a_supervisor_that_an_upgrade_took_out_of_the_manifest_is_missed_until_i
             assert!(code == 4 && words.contains("`lifeboat etcd-pod install` puts it in again"), "{code}: {words}");
         }
     }
+}
+
+#[test]
+fn every_command_line_of_the_manual_is_accepted() {
+    assert!(manual::parse_documented_commands::<LifeboatCli>("lifeboat") >= 30);
 }

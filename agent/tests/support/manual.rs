@@ -1,0 +1,30 @@
+//! The command lines of the README and the manual, for the parsers of both programs. Most can only be run on a cluster
+//! in a certain state, but every one can be parsed.
+
+use std::path::Path;
+
+/// Parses every line of a code block that calls `program`, and returns how many there are.
+pub fn parse_documented_commands<Cli: clap::Parser>(program: &str) -> usize {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let files = ["", "docs", "docs/how-to"].into_iter().flat_map(|name| std::fs::read_dir(root.join(name)).unwrap());
+    let mut count = 0;
+    for page in files.map(|file| file.unwrap().path()).filter(|path| path.extension().is_some_and(|end| end == "md")) {
+        let text = std::fs::read_to_string(&page).unwrap().replace("\\\n", " ");
+        for line in text.split("```").skip(1).step_by(2).flat_map(str::lines) {
+            let Some(arguments) = arguments_of(line, program) else { continue };
+            if let Err(error) = Cli::try_parse_from(std::iter::once(program).chain(arguments)) {
+                // --help and --version end as errors too.
+                assert!(!error.use_stderr(), "{}: {line}\n{error}", page.display());
+            }
+            count += 1;
+        }
+    }
+    count
+}
+
+/// The words between `program` at a prompt and a comment, pipe or redirection. Quoted blanks are not understood.
+fn arguments_of<'l>(line: &'l str, program: &str) -> Option<Vec<&'l str>> {
+    let rest = line.trim_start().strip_prefix(['$', '#'])?.trim_start().strip_prefix(program)?.strip_prefix(' ')?;
+    let words = rest.split_whitespace().take_while(|word| !word.starts_with(['#', '|', '>', '<', '&']));
+    Some(words.map(|word| word.trim_matches(['\'', '"'])).collect())
+}
