@@ -3,6 +3,8 @@
 
 use std::path::Path;
 
+use clap::error::ContextKind;
+
 /// Parses every line of a code block that calls `program`, and returns how many there are.
 pub fn parse_documented_commands<Cli: clap::Parser>(program: &str) -> usize {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
@@ -14,12 +16,18 @@ pub fn parse_documented_commands<Cli: clap::Parser>(program: &str) -> usize {
             let Some(arguments) = arguments_of(line, program) else { continue };
             if let Err(error) = Cli::try_parse_from(std::iter::once(program).chain(arguments)) {
                 // --help and --version end as errors too.
-                assert!(!error.use_stderr(), "{}: {line}\n{error}", page.display());
+                assert!(!error.use_stderr() || is_about_placeholder(&error), "{}: {line}\n{error}", page.display());
             }
             count += 1;
         }
     }
     count
+}
+
+/// Whether the refused value is one in capitals that the reader replaces, such as `ID`.
+fn is_about_placeholder(error: &clap::Error) -> bool {
+    let value = error.get(ContextKind::InvalidValue).map(ToString::to_string).unwrap_or_default();
+    !value.is_empty() && value.chars().all(|letter| letter.is_ascii_uppercase() || letter == '-')
 }
 
 /// The words between `program` at a prompt and a comment, pipe or redirection. Quoted blanks are not understood.
