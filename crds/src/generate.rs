@@ -58,11 +58,24 @@ fn mend(mut crd: CustomResourceDefinition) -> Result<CustomResourceDefinition, G
     Ok(crd)
 }
 
+/// `kubectl explain` shows descriptions, and no defaults.
+fn tell_defaults(schema: &mut JSONSchemaProps) {
+    let default = schema.default.as_ref().map(|default| &default.0);
+    let default = default.filter(|value| !value.is_object() && !value.is_array() && **value != "");
+    if let (Some(description), Some(default)) = (&mut schema.description, default) {
+        *description += &format!(" Default: {default}.");
+    }
+    schema.properties.iter_mut().flat_map(|fields| fields.values_mut()).for_each(tell_defaults);
+}
+
 /// The YAML of every CRD: file name and content.
 pub fn yaml_files() -> Result<Vec<(String, String)>, GenerateError> {
     definitions()?
         .into_iter()
-        .map(|crd| {
+        .map(|mut crd| {
+            let schemas =
+                crd.spec.versions.iter_mut().filter_map(|version| version.schema.as_mut()?.open_api_v3_schema.as_mut());
+            schemas.filter_map(|schema| schema.properties.as_mut()?.get_mut("spec")).for_each(tell_defaults);
             let name = format!("{}.yaml", crd.spec.names.plural);
             let yaml = serde_norway::to_string(&crd)
                 .map_err(|source| GenerateError::Yaml { kind: crd.spec.names.kind.clone(), source })?;

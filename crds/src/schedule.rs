@@ -74,7 +74,7 @@ pub struct EtcdBackupScheduleSpec {
     #[serde(default = "default_copies")]
     #[schemars(range(min = 1, max = 9))]
     pub copies: i32,
-    /// Which backups are kept.
+    /// Which backups are kept. All others are deleted, also where this is left out: see the default of each rule.
     #[serde(default)]
     pub retention: Retention,
     /// Lets `retention` judge the archives of earlier schedules of this name as well. Without it those stay for ever:
@@ -109,7 +109,7 @@ pub enum ConcurrencyPolicy {
     Replace,
 }
 
-/// Which backups of a schedule are kept. A backup that any rule keeps is kept.
+/// Which backups of a schedule are kept. A backup that any rule keeps is kept; all others are deleted.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Retention {

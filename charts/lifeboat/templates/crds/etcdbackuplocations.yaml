@@ -55,7 +55,7 @@ spec:
             properties:
               accessMode:
                 default: ReadWrite
-                description: ReadOnly locations are listed and restored from, never written or pruned.
+                description: 'ReadOnly locations are listed and restored from, never written or pruned. Default: "ReadWrite".'
                 enum:
                 - ReadWrite
                 - ReadOnly
@@ -326,7 +326,7 @@ spec:
                       rule: isURL(self) && (self.startsWith('https://') || self.startsWith('http://'))
                   forcePathStyle:
                     default: false
-                    description: Addresses the bucket in the path instead of the host name, as most stores other than AWS need it.
+                    description: 'Addresses the bucket in the path instead of the host name, as most stores other than AWS need it. Default: false.'
                     type: boolean
                   insecureSkipTLSVerify:
                     description: Accepts any certificate of the store. For experiments only.

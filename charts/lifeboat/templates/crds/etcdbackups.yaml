@@ -69,7 +69,7 @@ spec:
             properties:
               backoffLimit:
                 default: 3
-                description: Tries after the first failed one, each on another member where there is one.
+                description: 'Tries after the first failed one, each on another member where there is one. Default: 3.'
                 format: int32
                 maximum: 10.0
                 minimum: 0.0
@@ -81,7 +81,7 @@ spec:
                 properties:
                   zstdLevel:
                     default: 1
-                    description: zstd level. Level 1 leaves about a quarter; higher ones gain little and cost much.
+                    description: 'zstd level. Level 1 leaves about a quarter; higher ones gain little and cost much. Default: 1.'
                     format: int32
                     maximum: 19.0
                     minimum: 1.0
@@ -105,7 +105,7 @@ spec:
                       rule: '!string(self).matches(''[mun]$'')'
                   spool:
                     default: 8Gi
-                    description: Most room on the master for parts that the store has not taken yet.
+                    description: 'Most room on the master for parts that the store has not taken yet. Default: "8Gi".'
                     maxLength: 32
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
@@ -115,14 +115,14 @@ spec:
                       rule: '!string(self).matches(''[mun]$'')'
                   timeoutSeconds:
                     default: 1800
-                    description: Longest time for everything, retries included, seconds; then the backup is Failed.
+                    description: 'Longest time for everything, retries included, seconds; then the backup is Failed. Default: 1800.'
                     format: int64
                     maximum: 604800.0
                     minimum: 10.0
                     type: integer
                   transferSeconds:
                     default: 300
-                    description: Longest time that etcd's read transaction is held, seconds.
+                    description: 'Longest time that etcd''s read transaction is held, seconds. Default: 300.'
                     format: int64
                     maximum: 86400.0
                     minimum: 10.0
@@ -146,7 +146,7 @@ spec:
                 properties:
                   memberPolicy:
                     default: PreferFollower
-                    description: Which member is preferred.
+                    description: 'Which member is preferred. Default: "PreferFollower".'
                     enum:
                     - PreferFollower
                     - Leader
@@ -162,7 +162,7 @@ spec:
                 default: Content
                 description: |-
                   What must be proven before the archive counts. Checksum: the stream's SHA-256. Content: also structure and
-                  content hash. Members: also equal to another member's own hash.
+                  content hash. Members: also equal to another member's own hash. Default: "Content".
                 enum:
                 - Checksum
                 - Content

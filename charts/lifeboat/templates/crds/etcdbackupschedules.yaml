@@ -70,14 +70,14 @@ spec:
                 type: boolean
               concurrencyPolicy:
                 default: Forbid
-                description: What to do when a slot comes while the last run goes on.
+                description: 'What to do when a slot comes while the last run goes on. Default: "Forbid".'
                 enum:
                 - Forbid
                 - Replace
                 type: string
               copies:
                 default: 1
-                description: Runs on this many members at once; each makes its own backup.
+                description: 'Runs on this many members at once; each makes its own backup. Default: 1.'
                 format: int32
                 maximum: 9.0
                 minimum: 1.0
@@ -89,7 +89,7 @@ spec:
                 properties:
                   failed:
                     default: 10
-                    description: Records of failed runs. That of a succeeded one lives as long as its archive.
+                    description: 'Records of failed runs. That of a succeeded one lives as long as its archive. Default: 10.'
                     format: int32
                     maximum: 1000.0
                     minimum: 0.0
@@ -97,7 +97,7 @@ spec:
                 type: object
               jitterSeconds:
                 default: 0
-                description: 'Spreads the runs of several schedules: each is late by a fixed part of this, seconds.'
+                description: 'Spreads the runs of several schedules: each is late by a fixed part of this, seconds. Default: 0.'
                 format: int64
                 maximum: 86400.0
                 minimum: 0.0
@@ -112,7 +112,7 @@ spec:
                     type: string
                   timeoutSeconds:
                     default: 1800
-                    description: Longest time for one rehearsal, seconds.
+                    description: 'Longest time for one rehearsal, seconds. Default: 1800.'
                     format: int64
                     maximum: 86400.0
                     minimum: 60.0
@@ -129,46 +129,46 @@ spec:
                   keepWeekly: 4
                   keepYearly: 0
                   minimumHealthy: 3
-                description: Which backups are kept.
+                description: 'Which backups are kept. All others are deleted, also where this is left out: see the default of each rule.'
                 properties:
                   keepDaily:
                     default: 7
-                    description: The newest of so many days.
+                    description: 'The newest of so many days. Default: 7.'
                     format: int32
                     maximum: 10000.0
                     minimum: 0.0
                     type: integer
                   keepHourly:
                     default: 0
-                    description: The newest of so many hours.
+                    description: 'The newest of so many hours. Default: 0.'
                     format: int32
                     maximum: 10000.0
                     minimum: 0.0
                     type: integer
                   keepLast:
                     default: 7
-                    description: The newest so many.
+                    description: 'The newest so many. Default: 7.'
                     format: int32
                     maximum: 10000.0
                     minimum: 1.0
                     type: integer
                   keepMonthly:
                     default: 6
-                    description: The newest of so many months.
+                    description: 'The newest of so many months. Default: 6.'
                     format: int32
                     maximum: 10000.0
                     minimum: 0.0
                     type: integer
                   keepWeekly:
                     default: 4
-                    description: The newest of so many weeks.
+                    description: 'The newest of so many weeks. Default: 4.'
                     format: int32
                     maximum: 10000.0
                     minimum: 0.0
                     type: integer
                   keepYearly:
                     default: 0
-                    description: The newest of so many years.
+                    description: 'The newest of so many years. Default: 0.'
                     format: int32
                     maximum: 10000.0
                     minimum: 0.0
@@ -181,7 +181,7 @@ spec:
                     type: integer
                   minimumHealthy:
                     default: 3
-                    description: So many verified backups are never let go.
+                    description: 'So many verified backups are never let go. Default: 3.'
                     format: int32
                     maximum: 1000.0
                     minimum: 1.0
@@ -189,7 +189,7 @@ spec:
                 type: object
               runOnCreate:
                 default: false
-                description: Takes the first backup at once instead of waiting for the first slot.
+                description: 'Takes the first backup at once instead of waiting for the first slot. Default: false.'
                 type: boolean
               schedule:
                 description: |-
@@ -206,7 +206,7 @@ spec:
                 type: integer
               suspend:
                 default: false
-                description: Starts no runs by itself while true. Running ones finish; the annotation run-now still starts one.
+                description: 'Starts no runs by itself while true. Running ones finish; the annotation run-now still starts one. Default: false.'
                 type: boolean
               template:
                 description: What each backup looks like.
@@ -234,7 +234,7 @@ spec:
                     properties:
                       backoffLimit:
                         default: 3
-                        description: Tries after the first failed one, each on another member where there is one.
+                        description: 'Tries after the first failed one, each on another member where there is one. Default: 3.'
                         format: int32
                         maximum: 10.0
                         minimum: 0.0
@@ -246,7 +246,7 @@ spec:
                         properties:
                           zstdLevel:
                             default: 1
-                            description: zstd level. Level 1 leaves about a quarter; higher ones gain little and cost much.
+                            description: 'zstd level. Level 1 leaves about a quarter; higher ones gain little and cost much. Default: 1.'
                             format: int32
                             maximum: 19.0
                             minimum: 1.0
@@ -270,7 +270,7 @@ spec:
                               rule: '!string(self).matches(''[mun]$'')'
                           spool:
                             default: 8Gi
-                            description: Most room on the master for parts that the store has not taken yet.
+                            description: 'Most room on the master for parts that the store has not taken yet. Default: "8Gi".'
                             maxLength: 32
                             x-kubernetes-int-or-string: true
                             x-kubernetes-validations:
@@ -280,14 +280,14 @@ spec:
                               rule: '!string(self).matches(''[mun]$'')'
                           timeoutSeconds:
                             default: 1800
-                            description: Longest time for everything, retries included, seconds; then the backup is Failed.
+                            description: 'Longest time for everything, retries included, seconds; then the backup is Failed. Default: 1800.'
                             format: int64
                             maximum: 604800.0
                             minimum: 10.0
                             type: integer
                           transferSeconds:
                             default: 300
-                            description: Longest time that etcd's read transaction is held, seconds.
+                            description: 'Longest time that etcd''s read transaction is held, seconds. Default: 300.'
                             format: int64
                             maximum: 86400.0
                             minimum: 10.0
@@ -311,7 +311,7 @@ spec:
                         properties:
                           memberPolicy:
                             default: PreferFollower
-                            description: Which member is preferred.
+                            description: 'Which member is preferred. Default: "PreferFollower".'
                             enum:
                             - PreferFollower
                             - Leader
@@ -327,7 +327,7 @@ spec:
                         default: Content
                         description: |-
                           What must be proven before the archive counts. Checksum: the stream's SHA-256. Content: also structure and
-                          content hash. Members: also equal to another member's own hash.
+                          content hash. Members: also equal to another member's own hash. Default: "Content".
                         enum:
                         - Checksum
                         - Content
@@ -341,7 +341,7 @@ spec:
                 type: object
               timeZone:
                 default: Etc/UTC
-                description: IANA name of the time zone the schedule is meant in.
+                description: 'IANA name of the time zone the schedule is meant in. Default: "Etc/UTC".'
                 maxLength: 64
                 minLength: 1
                 type: string
@@ -409,7 +409,7 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               conditions:
-                description: Ready, LastBackupSucceeded, WithinObjective, Suspended, Rehearsed.
+                description: Ready, LastBackupSucceeded, Rebuildable, WithinObjective, Suspended, Rehearsed.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:

@@ -49,7 +49,7 @@ spec:
                 type: string
               attempt:
                 default: 1
-                description: Raise it for a new plan of the same request.
+                description: 'Raise it for a new plan of the same request. Default: 1.'
                 format: int32
                 minimum: 1.0
                 type: integer
@@ -66,7 +66,7 @@ spec:
                 type: object
               bindVolumes:
                 default: false
-                description: Gives claims their volumes again that are still there.
+                description: 'Gives claims their volumes again that are still there. Default: false.'
                 type: boolean
               identitySecretRef:
                 description: The age identity for an encrypted backup.
@@ -95,7 +95,7 @@ spec:
                 type: array
               replace:
                 default: false
-                description: Makes objects that exist and differ as they were.
+                description: 'Makes objects that exist and differ as they were. Default: false.'
                 type: boolean
               selector:
                 description: Only those with these labels, as for `kubectl -l`.

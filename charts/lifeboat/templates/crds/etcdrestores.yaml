@@ -61,7 +61,7 @@ spec:
                 type: string
               attempt:
                 default: 1
-                description: Raise it to run the same request again.
+                description: 'Raise it to run the same request again. Default: 1.'
                 format: int32
                 minimum: 1.0
                 type: integer
@@ -71,7 +71,7 @@ spec:
                   rule: self >= oldSelf
               cancel:
                 default: false
-                description: Calls the restore off; honoured until the decision.
+                description: 'Calls the restore off; honoured until the decision. Default: false.'
                 type: boolean
               cluster:
                 description: Restores every member from a backup.
@@ -192,7 +192,7 @@ spec:
                       rule: '[has(self.backupRef), has(self.latest), has(self.archive)].exists_one(x, x)'
                   holdBeforeRelease:
                     default: false
-                    description: Waits after the decision, before any API server starts, for `lifeboat restore release`.
+                    description: 'Waits after the decision, before any API server starts, for `lifeboat restore release`. Default: false.'
                     type: boolean
                   lost:
                     description: Masters destroyed, or to be wiped before they are powered on. Every other known master takes part.
@@ -206,7 +206,7 @@ spec:
                     x-kubernetes-list-type: set
                   restartKubelets:
                     default: ControlPlane
-                    description: Which kubelets are restarted afterwards.
+                    description: 'Which kubelets are restarted afterwards. Default: "ControlPlane".'
                     enum:
                     - ControlPlane
                     - None
@@ -214,7 +214,7 @@ spec:
                     type: string
                   safetyBackup:
                     default: Required
-                    description: Backup of the state about to be replaced.
+                    description: 'Backup of the state about to be replaced. Default: "Required".'
                     enum:
                     - Required
                     - BestEffort
@@ -228,14 +228,14 @@ spec:
                     properties:
                       outageSeconds:
                         default: 900
-                        description: Longest time without API before everything is put back, seconds.
+                        description: 'Longest time without API before everything is put back, seconds. Default: 900.'
                         format: int64
                         maximum: 86400.0
                         minimum: 60.0
                         type: integer
                       stageSeconds:
                         default: 3600
-                        description: Longest staging, seconds.
+                        description: 'Longest staging, seconds. Default: 3600.'
                         format: int64
                         maximum: 86400.0
                         minimum: 60.0
