@@ -1,7 +1,7 @@
 //! `diff`: what was added, changed and deleted since a backup, until now or until another backup. Reads only.
 
 use lifeboat_recovery::comparison::changed_fields;
-use lifeboat_recovery::exclusion::maker_of;
+use lifeboat_recovery::exclusion::{is_of_api_server, maker_of};
 use lifeboat_recovery::identity::ObjectIdentity;
 use lifeboat_recovery::screen::{ObjectDifference, difference_screen};
 use lifeboat_recovery::two_clusters::FoundInBoth;
@@ -11,6 +11,7 @@ use crate::cli::{ConnectionArguments, DiffArguments};
 use crate::failure::CommandFailure;
 use crate::opened_backup::OpenedBackups;
 use crate::output::{CommandAnswer, document};
+use crate::progress::notice;
 
 /// Compares.
 pub async fn run_diff(
@@ -26,6 +27,7 @@ pub async fn run_diff(
         |identity: &ObjectIdentity| found.wanted.contains(identity) || is_whole && clusters.is_meant(identity);
     let differences = differences(&found, is_meant, &arguments);
     if let Some(format) = arguments.output.output {
+        found.remarks().iter().for_each(|remark| notice(remark));
         let items: Vec<Value> = differences.iter().map(|(identity, difference)| entry(identity, difference)).collect();
         return Ok(CommandAnswer::well(document(format, &items)?));
     }
@@ -39,7 +41,7 @@ fn differences(
 ) -> Vec<(ObjectIdentity, ObjectDifference)> {
     let (backup, living) = (&found.backup.objects, &found.living.objects);
     let is_shown = |identity: &ObjectIdentity, object: &Value| {
-        let is_read = !found.living.unread.contains_key(&identity.kind);
+        let is_read = !found.living.unread.contains_key(&identity.kind) && !is_of_api_server(identity);
         is_meant(identity) && is_read && (arguments.all || maker_of(object, &identity.kind).is_none())
     };
     let old = backup.iter().filter(|(identity, object)| is_shown(identity, object)).filter_map(|(identity, object)| {

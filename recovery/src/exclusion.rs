@@ -96,7 +96,16 @@ pub fn exclusion_of(object: &Value, is_named: bool) -> Option<ExclusionReason> {
     if is_kind("", "ConfigMap") && identity.name == "kube-root-ca.crt" {
         return Some(ExclusionReason::Always);
     }
+    if is_of_api_server(&identity) {
+        return Some(ExclusionReason::MadeBy("the API server".to_owned()));
+    }
     maker_of(object, &identity.kind).filter(|_| !is_named).map(ExclusionReason::MadeBy)
+}
+
+/// The API server of an opened backup adds its own CA to this ConfigMap. Taken back, that would be trusted by the
+/// cluster's aggregated APIs.
+pub fn is_of_api_server(ObjectIdentity { kind, namespace, name }: &ObjectIdentity) -> bool {
+    kind.is("", "ConfigMap") && namespace == "kube-system" && name == "extension-apiserver-authentication"
 }
 
 /// Whether objects of a kind are of no interest later, so that nobody need read them.
@@ -138,6 +147,13 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn the_copys_own_ca_stays_away_even_if_it_is_named() {
+        let metadata = serde_json::json!({"namespace": "kube-system", "name": "extension-apiserver-authentication"});
+        let object = serde_json::json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
+        assert_eq!(exclusion_of(&object, true).unwrap().to_string(), "the API server makes it");
+    }
 
     #[test]
     fn what_would_run_again_or_comes_by_itself_is_left_out() {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use kube::Error;
 use kube::api::{DynamicObject, Patch, PatchParams, PostParams};
 use lifeboat_decisions::screen::ScreenText;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 
 use crate::cluster_objects::right_to;
@@ -81,19 +82,19 @@ impl RecoveryRun<'_> {
         let RecoveryStep { identity, action, body, notes: _ } = step;
         let kind = self.kind_of(identity)?;
         let api = self.clusters.living.api(&kind, &identity.namespace);
+        // The client puts a name into the URL as it is, and those of RBAC may hold `?`, `#` or blanks.
+        let name = utf8_percent_encode(&identity.name, NON_ALPHANUMERIC).to_string();
         let (verb, written) = match action {
             RecoveryAction::Create => ("create", self.create(&kind, identity, body).await),
-            RecoveryAction::Replace => ("update", api.replace(&identity.name, &self.writing, &object_of(body)?).await),
-            RecoveryAction::Release => {
-                ("patch", api.patch(&identity.name, &PatchParams::default(), &Patch::Merge(body)).await)
-            }
+            RecoveryAction::Replace => ("update", api.replace(&name, &self.writing, &object_of(body)?).await),
+            RecoveryAction::Release => ("patch", api.patch(&name, &PatchParams::default(), &Patch::Merge(body)).await),
             RecoveryAction::Adopt => {
                 let patch = self
                     .living
                     .get(identity)
                     .and_then(|object| adoption(object, |owner| living_uid(&self.living, owner)));
                 let Some(patch) = patch else { return Ok(()) };
-                ("patch", api.patch(&identity.name, &PatchParams::default(), &Patch::Merge(patch)).await)
+                ("patch", api.patch(&name, &PatchParams::default(), &Patch::Merge(patch)).await)
             }
         };
         let namespace = Some(identity.namespace.clone());

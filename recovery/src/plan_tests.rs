@@ -78,7 +78,8 @@ prop_compose! {
         binds_volumes in any::<bool>(),
         objects in Just(objects),
     ) -> RecoveryInput {
-        let mut living = by_identity(left.into_iter().filter(|object| object["metadata"]["deletionTimestamp"].is_null()));
+        let left = left.into_iter().filter(|object| object["metadata"]["deletionTimestamp"].is_null());
+        let mut living = by_identity(left);
         if changed {
             for object in living.values_mut().filter(|object| object.get("data").is_some()) {
                 object["data"] = json!({"a": "changed"});
