@@ -35,7 +35,7 @@ use crate::open_attached::AgentAttachment;
 
 const FILE: &str = "file";
 /// Where its directory is made, in the state directory.
-const DIRECTORY: &str = "opened";
+pub const DIRECTORY: &str = "opened";
 /// Besides the snapshot and etcd's copy of it: etcd's log, and what the API server writes.
 const MORE_ROOM: u64 = 256 << 20;
 

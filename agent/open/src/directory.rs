@@ -32,9 +32,7 @@ impl OpenedDirectory {
     pub fn make(parent: &Path) -> io::Result<Self> {
         make_private_directory(parent).map_err(io::Error::other)?;
         // Until the new directory is locked, another opening would take it for a remnant.
-        let making = File::open(parent)?;
-        making.lock()?;
-        remove_remnants(parent)?;
+        let _making = remove_remnants(parent)?;
         let path = parent.join(format!("{:08x}", rand::random::<u32>()));
         let remover = own_command(REMOVE_AFTERWARDS)?
             .arg(&path)
@@ -81,8 +79,10 @@ pub fn remove_afterwards(directory: &Path) -> io::Result<()> {
     removed
 }
 
-/// Removes directories that nobody holds.
-fn remove_remnants(parent: &Path) -> io::Result<()> {
+/// Removes directories that nobody holds, as a power cut leaves them. Gives the lock of `parent`.
+pub fn remove_remnants(parent: &Path) -> io::Result<File> {
+    let lock = File::open(parent)?;
+    lock.lock()?;
     for entry in fs::read_dir(parent)?.flatten() {
         // People name any directory as --state-dir, and may have an `opened` of their own in it.
         let name = entry.file_name();
@@ -101,7 +101,7 @@ fn remove_remnants(parent: &Path) -> io::Result<()> {
             Err(TryLockError::Error(error)) => return Err(error),
         }
     }
-    Ok(())
+    Ok(lock)
 }
 
 #[cfg(test)]

@@ -17,6 +17,8 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, Client, ResourceExt};
+use lifeboat_master::host::optional_file::none_if_missing;
+use lifeboat_open::directory::remove_remnants;
 use lifeboat_process::api_error::describe_api_error;
 use lifeboat_process::connection::{ConnectionError, connect};
 use lifeboat_process::health::serve_health;
@@ -129,6 +131,9 @@ pub async fn run(config: AgentConfig) -> Result<(), AgentError> {
     }
     let spool_dir = config.state_dir.join("spool");
     empty_spool(&spool_dir)?;
+    if let Err(error) = none_if_missing(remove_remnants(&config.state_dir.join(crate::open_command::DIRECTORY))) {
+        tracing::warn!(%error, "copies of backups that were open at a power cut stay on this master");
+    }
     let host_id = read_or_mint_host_id(&config.state_dir)?;
     let cluster_uid = tokio::select! {
         () = stop.cancelled() => return Ok(()),
