@@ -58,6 +58,8 @@ prepare_components() {
     MAMBA_ROOT_PREFIX=$LIFEBOAT_TESTBED/.packages micromamba create --quiet --yes --prefix "$LIFEBOAT_TESTBED/conda" \
       --channel conda-forge --override-channels "${packages[@]}"
   fi
+  # Lifeboat opens backups with no program that others than root may change.
+  chmod go-w "$LIFEBOAT_TESTBED/conda/bin/kube-apiserver"
   mkdir -p "$LIFEBOAT_TESTBED/bin"
   for program in kube-apiserver kube-controller-manager kubeadm kubectl helm; do
     ln -sfn "$LIFEBOAT_TESTBED/conda/bin/$program" "$LIFEBOAT_TESTBED/bin/$program"
