@@ -41,7 +41,8 @@ metadata: {name: shop, labels: {team: toys}}
 ---
 {apiVersion: v1, kind: Secret, metadata: {name: payment, namespace: shop}, stringData: {key: secret}}
 ---
-{apiVersion: v1, kind: Service, metadata: {name: web, namespace: shop}, spec: {type: NodePort, selector: {app: web}, ports: [{port: 80}]}}
+{apiVersion: v1, kind: Service, metadata: {name: web, namespace: shop},
+  spec: {type: NodePort, selector: {app: web}, ports: [{port: 80}]}}
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -73,13 +74,15 @@ kind: PersistentVolumeClaim
 metadata: {name: data, namespace: shop}
 spec: {accessModes: [ReadWriteOnce], storageClassName: manual, resources: {requests: {storage: 1Gi}}}
 "#;
-const TOY: &str = r#"{apiVersion: shop.example.org/v1, kind: Toy, metadata: {name: bear, namespace: shop, finalizers: [shop.example.org/wrap]}, spec: {fur: brown}}"#;
+const TOY: &str = r#"{apiVersion: shop.example.org/v1, kind: Toy,
+  metadata: {name: bear, namespace: shop, finalizers: [shop.example.org/wrap]}, spec: {fur: brown}}"#;
 /// An API of a server that is gone, and a webhook that refuses everything while nobody answers it.
 const CALLING: &str = r#"
 apiVersion: apiregistration.k8s.io/v1
 kind: APIService
 metadata: {name: v1beta1.metrics.k8s.io}
-spec: {group: metrics.k8s.io, version: v1beta1, groupPriorityMinimum: 100, versionPriority: 100, insecureSkipTLSVerify: true, service: {name: metrics, namespace: kube-system}}
+spec: {group: metrics.k8s.io, version: v1beta1, groupPriorityMinimum: 100, versionPriority: 100,
+  insecureSkipTLSVerify: true, service: {name: metrics, namespace: kube-system}}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration

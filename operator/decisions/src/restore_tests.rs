@@ -546,7 +546,7 @@ fn after_a_worker_that_does_not_come_back_no_other_is_touched() {
     assert_eq!(yard.play(&mut world, 1_010..1_200), ["RestoreSucceeded", "KubeletsNotRestarted"]);
     assert_eq!(yard.restarted, [NodeName::from("w1")]);
     assert!(yard.pods.is_empty(), "{:?}", yard.pods);
-    assert_shown(&world.object(), ExpectedReady::Current("Restored"), "ended at w2: kubelet.service is inactive");
+    assert_shown(&world.object(), ExpectedReady::Current("Restored"), "stopped at w2: kubelet.service is inactive");
 }
 
 #[test]
