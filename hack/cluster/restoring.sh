@@ -5,9 +5,9 @@
 # the past is back, or that the present stayed.
 . "$(dirname "${BASH_SOURCE[0]}")/journey.sh"
 
-# able: agents that may restore, on masters that can.
+# able [HELM-FLAG…]: agents that may restore, on masters that can.
 able() {
-  helm upgrade lifeboat "$chart" --namespace $namespace --reset-then-reuse-values --set agent.restore.enabled=true --wait --timeout 240s \
+  helm upgrade lifeboat "$chart" --namespace $namespace --reset-then-reuse-values --set agent.restore.enabled=true "$@" --wait --timeout 240s \
     > /dev/null || fail "no upgrade"
   are_able() { local words; words=$(k get etcdm --output 'jsonpath={.items[*].status.restoreObstacle}') && [ -z "$words" ]; }
   eventually 60 "masters that may restore" are_able
