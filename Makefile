@@ -5,7 +5,8 @@ SHELL := /bin/bash
 # `make dist TARGET=aarch64-unknown-linux-gnu` and the like make programs for other machines (hack/cross.sh).
 TARGET  := $(shell uname -m)-unknown-linux-gnu
 # What ships and what the real-component tests run: static, stripped.
-DIST    := target/$(TARGET)/release
+PROFILE := release
+DIST    := target/$(TARGET)/$(PROFILE)
 # Tests and the demo run these binaries; `make e2e BIN_DIR=target/debug` is quicker while you work.
 BIN_DIR ?= $(DIST)
 
@@ -57,7 +58,7 @@ DIST_PACKAGES ?= lifeboat-operator lifeboat-agent lifeboat-plugin
 
 .PHONY: dist
 dist: deps ## static binaries, with the commit in their version
-	RUSTFLAGS="-C target-feature=+crt-static" hack/cross.sh $(TARGET) build --release --locked $(addprefix -p ,$(DIST_PACKAGES))
+	RUSTFLAGS="-C target-feature=+crt-static" hack/cross.sh $(TARGET) build --profile $(PROFILE) --locked $(addprefix -p ,$(DIST_PACKAGES))
 
 .PHONY: images
 images: dist ## the two images as reproducible archives in target/images

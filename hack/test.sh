@@ -28,10 +28,10 @@ must() {
 }
 
 must "system packages" hack/install-deps.sh
-# What ships takes ten minutes to compile, and only the cluster tier installs it. Until then the compiler has what everything else leaves of
-# the processors: tests wait half of their time.
-# Without optimisation across crates, which is a third of that work and changes nothing that is tested here.
-CARGO_PROFILE_RELEASE_LTO=off nice -n 19 make -s dist DIST_PACKAGES="lifeboat-operator lifeboat-agent" > "$log.dist" 2>&1 &
+# Static programs, which only the cluster tier installs. Until then the compiler has what everything else leaves of the processors.
+# Not optimised: that would take a quarter of an hour more. `make cluster-test` installs the very build that ships.
+static_programs=$PWD/target/$(uname -m)-unknown-linux-gnu/demo-programs
+nice -n 19 make -s dist PROFILE=demo-programs DIST_PACKAGES="lifeboat-operator lifeboat-agent" > "$log.dist" 2>&1 &
 dist=$!
 must "real components" hack/build-tools.sh
 stage "formatting" cargo fmt --all -- --check
@@ -56,6 +56,7 @@ wait "$dist"
 built=$? dist=
 static_binaries() { cat "$log.dist"; return "$built"; }
 must "static binaries" static_binaries
+export LIFEBOAT_BIN_DIR=$static_programs
 stage "image archives are reproducible" hack/images.sh --check
 # Lifeboat installed on three masters of kubeadm, its first scheduled backup, and a whole restore; `make cluster-test` has the rest.
 cluster_tier() {
