@@ -39,7 +39,7 @@ write() {
   [ "$charted_repository" = "$repository" ] || replace "$(literally "$charted_repository")" "$repository" "${texts[@]}"
   [ "$charted_registry" = "$registry" ] || replace "$(literally "$charted_registry")" "$registry" "${texts[@]}"
   if [ "$charted_version" != "$version" ]; then
-    mapfile -t texts < <(git ls-files -- README.md SECURITY.md Dockerfile charts examples docs/how-to)
+    mapfile -t texts < <(git ls-files -- README.md SECURITY.md Dockerfile charts examples)
     replace "(^|[^0-9.])$(literally "$charted_version")(\.?[^0-9.]|\.?\$)" "\1$version\2" "${texts[@]}"
   fi
 }

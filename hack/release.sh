@@ -134,7 +134,7 @@ manifests() {
   install_manifest > $dist/install.yaml
   krew_manifest
   bill_of_materials
-  (cd $dist && rm -f SHA256SUMS && find . -maxdepth 1 -type f ! -name '*.sigstore.json' -printf '%P\n' | LC_ALL=C sort | xargs sha256sum > "$work/sums" && mv "$work/sums" SHA256SUMS)
+  (cd $dist && rm -f SHA256SUMS && find . -maxdepth 1 -type f \( -name "*$version*" -o -name '*.yaml' \) -printf '%P\n' | LC_ALL=C sort | xargs sha256sum > "$work/sums" && mv "$work/sums" SHA256SUMS)
   (cd $dist && ls -lh) | awk 'NR > 1 {printf "%8s  %s/%s\n", $5, "'$dist'", $9}'
 }
 

@@ -124,7 +124,7 @@ agent:
     install: true
     directory: /opt/lifeboat
   # Whether encrypted archives also hold the masters' keys and settings, for `lifeboat rebuild`
-  # (docs/reference/control-plane-files.md): true, false or auto. auto is on, except after an upgrade from 0.1.0.
+  # (docs/reference/control-plane-files.md): true, false or auto. auto is on, except after an upgrade from the first release.
   controlPlaneFiles: auto
   # Lets agents carry out EtcdRestores (docs/how-to/restore-by-object.md). Their pods are privileged then and see the host's
   # processes: the executor of a restore is started as a unit of the host's systemd, lifeboat-restore.service (lifeboat-member.service
