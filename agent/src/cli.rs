@@ -34,13 +34,13 @@ pub enum LifeboatCommand {
     /// Create, list, verify, fetch, pin and delete backups in a location. Works without the Kubernetes API.
     #[command(subcommand)]
     Backup(Box<BackupCommand>),
-    /// Make a signing key of this host's own, for use without an API server; agents sign with the installation's key.
+    /// Create a signing key for this machine, for use without an API server; agents sign with the installation's key.
     Keygen {
-        /// Directory of Lifeboat's state on this host.
+        /// Directory of Lifeboat's state on this machine.
         #[arg(long, env = "LIFEBOAT_STATE_DIR", default_value = "/var/lib/lifeboat")]
         state_dir: PathBuf,
     },
-    /// Install this program and etcd's tools on this host. The chart does it by itself.
+    /// Install this program and etcd's tools on this machine. The chart does this automatically.
     Install(HostInstallArguments),
     /// Back up, restore or repair this master's etcd. Works without the Kubernetes API.
     #[command(subcommand)]
@@ -50,7 +50,7 @@ pub enum LifeboatCommand {
     Restore(Box<RestoreCommand>),
     /// Build a master on a bare machine from a backup, when all masters are lost. For clusters of kubeadm.
     ///
-    /// Shows a plan; --approve carries it out. After any interruption, the same command goes on.
+    /// Shows a plan; --approve carries it out. After an interruption, run the same command again to continue.
     Rebuild(Box<RebuildArguments>),
     /// Write the disaster kit: public keys, locations, members, and what to type when everything is gone. No secrets.
     Kit(Box<KitArguments>),
@@ -96,10 +96,10 @@ pub enum LifeboatCommand {
 pub enum BackupCommand {
     /// Back this master's etcd up into a location, as `lifeboat etcd backup --location` does. On a master, as root.
     Create(Box<BackupCreateArguments>),
-    /// Serve a backup for reading, by an API server of its own that touches nothing else. Ends after an hour, or with
+    /// Serve a backup for reading, with a separate API server that touches nothing else. Ends after an hour, or with
     /// Ctrl-C.
     ///
-    /// On a master, or wherever the programs are, as root. Needs no API server that lives.
+    /// Run it as root, on a master or another machine that has the programs. Works without the Kubernetes API.
     Open(Box<OpenArguments>),
     /// Wherever the location can be reached from.
     #[command(flatten)]

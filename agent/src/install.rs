@@ -23,11 +23,11 @@ const SHIPPED_TOOLS: &str = "/usr/local/lib/lifeboat/tools";
 /// What to put where.
 #[derive(Clone, Debug, clap::Args)]
 pub struct HostInstallArguments {
-    /// Directory on the host: the program becomes `bin/lifeboat` in it, etcd's tools `tools/<minor version>/`.
+    /// Directory to install into: the program becomes `bin/lifeboat` in it, etcd's tools `tools/<minor version>/`.
     #[arg(long, env = "LIFEBOAT_INSTALL_DIR", default_value = "/opt/lifeboat")]
     directory: PathBuf,
-    /// Where etcd's tools are, one directory a minor version. [default: /usr/local/lib/lifeboat/tools, where there is
-    /// such a directory]
+    /// Directory to copy etcd's tools from, with one subdirectory per minor version. [default:
+    /// /usr/local/lib/lifeboat/tools, if it exists]
     #[arg(long, env = "LIFEBOAT_SHIPPED_TOOLS")]
     tools: Option<PathBuf>,
 }
@@ -36,7 +36,10 @@ pub struct HostInstallArguments {
 #[derive(Debug, thiserror::Error)]
 pub enum InstallError {
     /// Others could put something else there, and root would run it.
-    #[error("{path}: {words}; nothing is installed there, because root runs it", path = .path.display())]
+    #[error(
+        "{path}: {words}; nothing is installed there, because root runs the installed programs",
+        path = .path.display()
+    )]
     Unsafe {
         /// Which directory.
         path: PathBuf,
@@ -45,8 +48,8 @@ pub enum InstallError {
     },
     /// It would take what etcd may need: its disk may be the same.
     #[error(
-        "{path} needs {needed} bytes with what is to stay free, and its file system has {available}: free space, or \
-         have it installed elsewhere",
+        "{path} needs {needed} bytes, including the reserve that must stay free, and its file system has \
+         {available}: free space, or install elsewhere",
         path = .path.display()
     )]
     NoRoom {
@@ -57,8 +60,10 @@ pub enum InstallError {
         needed: u64,
     },
     /// They were named, and are not there.
-    #[error("no tools of etcd in {}: it wants directories such as 3.6 with etcd and etcdutl in them. Nothing was \
-             installed", .0.display())]
+    #[error(
+        "no tools of etcd in {}: expected directories such as 3.6 with etcd and etcdutl in them. Nothing was installed",
+        .0.display()
+    )]
     NoTools(PathBuf),
     /// Something cannot be read.
     #[error("{path} cannot be read: {source}", path = .path.display())]
@@ -176,10 +181,10 @@ fn prepare(directory: &Path) -> Result<(), InstallError> {
         return refused("it is not a directory");
     }
     if metadata.uid() != rustix::process::geteuid().as_raw() {
-        return refused("it belongs to somebody else");
+        return refused("it belongs to another user");
     }
     if metadata.mode() & 0o022 != 0 {
-        return refused("others than its owner may write there");
+        return refused("users other than its owner may write there");
     }
     Ok(())
 }
@@ -194,7 +199,7 @@ fn refuse_loose_above(directory: &Path) -> Result<(), InstallError> {
         let is_trusted = [0, rustix::process::geteuid().as_raw()].contains(&metadata.uid());
         // In a sticky one (/tmp) nobody renames what is not his.
         if !is_trusted || (metadata.mode() & 0o022 != 0 && metadata.mode() & 0o1000 == 0) {
-            let words = "others than root may put something else there";
+            let words = "users other than root could replace it";
             return Err(InstallError::Unsafe { path: above.to_owned(), words });
         }
     }
@@ -210,7 +215,11 @@ fn remove_half_made(directory: &Path, file: &Path) -> Result<(), InstallError> {
         let is_half_made = name.to_str().is_some_and(|name| name.starts_with(&prefix) && name.ends_with(".tmp"));
         if is_half_made && let Err(error) = std::fs::remove_file(entry.path()) {
             // It costs room, no more.
-            tracing::warn!(file = %entry.path().display(), %error, "what an earlier run left half-made stays");
+            tracing::warn!(
+                file = %entry.path().display(),
+                %error,
+                "temporary files of an earlier installation could not be removed"
+            );
         }
     }
     Ok(())
@@ -304,7 +313,7 @@ mod tests {
         std::fs::set_permissions(&bin, Permissions::from_mode(0o777)).unwrap();
         let refused = run(dir.path()).unwrap_err();
         assert_eq!(
-            (refused.exit_code(), refused.to_string().contains("others than its owner")),
+            (refused.exit_code(), refused.to_string().contains("users other than its owner")),
             (4, true),
             "{refused}"
         );
@@ -316,7 +325,7 @@ mod tests {
         let above = dir.path().join("opt");
         std::fs::set_permissions(&above, Permissions::from_mode(0o777)).unwrap();
         let refused = run(dir.path()).unwrap_err().to_string();
-        assert!(refused.contains("put something else there") && !bin.exists(), "{refused}");
+        assert!(refused.contains("could replace it") && !bin.exists(), "{refused}");
         std::fs::set_permissions(&above, Permissions::from_mode(0o1777)).unwrap();
         run(dir.path()).unwrap();
     }

@@ -95,13 +95,13 @@ fn main() -> ExitCode {
         LifeboatCommand::RemoveAfterwards { directory } => match remove_afterwards(&directory) {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => {
-                let _ = writeln!(std::io::stderr(), "lifeboat: {} is left: {error}", directory.display());
+                let _ = writeln!(std::io::stderr(), "lifeboat: {} could not be removed: {error}", directory.display());
                 ExitCode::FAILURE
             }
         },
         LifeboatCommand::EnterHost { line } => {
             let error = exec_host_program(&line);
-            let _ = writeln!(std::io::stderr(), "lifeboat: {line:?} on the host: {error}");
+            let _ = writeln!(std::io::stderr(), "lifeboat: cannot run {line:?} on this master: {error}");
             ExitCode::FAILURE
         }
         LifeboatCommand::Completion { shell } => {
@@ -162,7 +162,7 @@ fn run_to_end(command: impl AsyncFnOnce(CancellationToken) -> Result<(), (u8, St
 fn make_host_key(state_dir: &std::path::Path) -> ExitCode {
     match KeyDirectory::below(state_dir).generate() {
         Ok((id, public)) => {
-            let _ = writeln!(std::io::stdout(), "key {id} was made; its public part is {}", public.display());
+            let _ = writeln!(std::io::stdout(), "key {id} was made; its public key is {}", public.display());
             ExitCode::SUCCESS
         }
         Err(error) => {

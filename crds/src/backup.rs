@@ -11,6 +11,13 @@ use crate::reference::ObjectName;
 use crate::work::{Assignment, Execution, TaskError};
 use crate::{Condition, ConditionType, Time, label};
 
+// The names of release 0.1.0.
+#[doc(hidden)]
+pub use self::{
+    ArchiveExpiry as Expiry, ArchiveVerification as Verification, BackupLimitsSpec as Limits,
+    SnapshotSourceSpec as Source,
+};
+
 /// One backup of etcd: a record of one run, or of an archive found in the bucket.
 #[derive(CustomResource, KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[kube(
@@ -52,20 +59,20 @@ use crate::{Condition, ConditionType, Time, label};
 pub struct EtcdBackupSpec {
     /// The EtcdBackupLocation the archive goes to.
     pub location_ref: ObjectName,
-    /// Which member is read.
+    /// Which etcd member the snapshot is taken from.
     #[serde(default)]
-    pub source: Source,
+    pub source: SnapshotSourceSpec,
     /// How the archive is compressed.
     #[serde(default)]
     pub compression: Compression,
-    /// What must be proven before the archive counts. Checksum: the stream's SHA-256. Content: also structure and
-    /// content hash. Members: also equal to another member's own hash.
+    /// What must be verified before the backup counts. Checksum: the snapshot's SHA-256. Content: also the database's
+    /// structure and content hash. Members: also that it matches another member's own hash.
     #[serde(default)]
     pub verification: VerificationLevel,
-    /// Bounds on time and space.
+    /// Limits on the backup's speed, duration and disk space.
     #[serde(default)]
-    pub limits: Limits,
-    /// Tries after the first failed one, each on another member where there is one.
+    pub limits: BackupLimitsSpec,
+    /// How many more attempts follow a failed one, each on another member if there is one.
     #[serde(default = "default_backoff_limit")]
     #[schemars(range(min = 0, max = 10))]
     pub backoff_limit: i32,
@@ -143,10 +150,10 @@ impl EtcdBackupSpec {
     pub fn to(location_ref: ObjectName) -> Self {
         Self {
             location_ref,
-            source: Source::default(),
+            source: SnapshotSourceSpec::default(),
             compression: Compression::default(),
             verification: VerificationLevel::default(),
-            limits: Limits::default(),
+            limits: BackupLimitsSpec::default(),
             backoff_limit: default_backoff_limit(),
         }
     }
@@ -155,11 +162,11 @@ impl EtcdBackupSpec {
 /// Which member is read.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Source {
-    /// Which member is preferred.
+pub struct SnapshotSourceSpec {
+    /// Which member to prefer: PreferFollower, Leader, or Any (the least recently used).
     #[serde(default)]
     pub member_policy: MemberPolicy,
-    /// Reads this node's member and no other.
+    /// Take the snapshot only from the member on this master (the name of its Node).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node_name: Option<NodeName>,
 }
@@ -167,7 +174,7 @@ pub struct Source {
 /// Which member is preferred.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum MemberPolicy {
-    /// A follower, so that the leader is left in peace; the leader where nothing else is healthy.
+    /// A follower, to spare the leader; the leader if no other member is healthy.
     #[default]
     PreferFollower,
     /// The leader.
@@ -180,7 +187,8 @@ pub enum MemberPolicy {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Compression {
-    /// zstd level. Level 1 leaves about a quarter; higher ones gain little and cost much.
+    /// zstd compression level. Level 1 shrinks a snapshot to about a quarter; higher levels gain little and cost much
+    /// CPU.
     #[serde(default = "default_zstd_level")]
     #[schemars(range(min = 1, max = 19))]
     pub zstd_level: i32,
@@ -222,8 +230,8 @@ impl VerificationLevel {
 /// Bounds on time and space.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Limits {
-    /// Reads etcd no faster than this many bytes per second. Absent or 0: as fast as it gives.
+pub struct BackupLimitsSpec {
+    /// Read from etcd no faster than this many bytes per second. Absent or 0: no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bytes_per_second: Option<Quantity>,
     /// Longest time that etcd's read transaction is held, seconds.
@@ -234,7 +242,7 @@ pub struct Limits {
     #[serde(default = "default_timeout_seconds")]
     #[schemars(range(min = 10, max = 604_800))]
     pub timeout_seconds: i64,
-    /// Most room on the master for parts that the store has not taken yet.
+    /// Most disk space on the master for buffering data that has not been uploaded yet.
     #[serde(default = "default_spool")]
     pub spool: Quantity,
 }
@@ -251,7 +259,7 @@ fn default_spool() -> Quantity {
     Quantity::new("8Gi")
 }
 
-impl Default for Limits {
+impl Default for BackupLimitsSpec {
     fn default() -> Self {
         Self {
             bytes_per_second: None,
@@ -272,7 +280,7 @@ pub struct EtcdBackupStatus {
     /// Generation the operator last saw; -1 before the first time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// Summary for people; more words may come. Programs read the conditions.
+    /// Summary for people; later versions may add values. Programs should read the conditions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub phase: Option<String>,
@@ -280,17 +288,18 @@ pub struct EtcdBackupStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
-    /// Identity in the bucket: `yyyymmdd-hhmmss-<8 hex>`.
+    /// Name of the archive in its location: `yyyymmdd-hhmmss-<8 hex>`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub backup_id: Option<String>,
-    /// The agent asked to act.
+    /// Which master's agent the operator has asked to do which task.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub assignment: Option<Assignment>,
-    /// What that agent says.
+    /// Progress and result of that task, written by the agent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub execution: Option<Execution<BackupResult>>,
-    /// `Safety` where a restore took it of the state that it was about to replace; `latest` never means such a one.
+    /// `Safety` if a restore took this backup of the state that it was about to replace. `latest` never selects such a
+    /// backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub purpose: Option<String>,
@@ -298,18 +307,19 @@ pub struct EtcdBackupStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 2048))]
     pub archive: Option<String>,
-    /// Node whose member is read, or was read; errands that come later change nothing of it.
+    /// The master whose member the snapshot is taken from. Later tasks, such as verifying or deleting, do not change
+    /// it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node_name: Option<NodeName>,
     /// Name of the etcd member that was read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub member: Option<String>,
-    /// Version of its server.
+    /// Version of that member's etcd server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub etcd_version: Option<String>,
-    /// Version of its storage format, from etcd 3.6 on.
+    /// Version of etcd's storage format, from etcd 3.6 on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub storage_version: Option<String>,
@@ -327,8 +337,8 @@ pub struct EtcdBackupStatus {
     /// Revision up to which the snapshot is compacted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compact_revision: Option<i64>,
-    /// Entries of the database, every revision of a key one, as `etcdutl snapshot status` of etcd 3.5 counts them
-    /// (later ones count keys that are alive).
+    /// Entries in the database, counting every revision of a key, as `etcdutl snapshot status` of etcd 3.5 does (later
+    /// versions count only live keys).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keys: Option<i64>,
     /// Size of the snapshot, for people.
@@ -349,12 +359,13 @@ pub struct EtcdBackupStatus {
     pub sha256: Option<String>,
     /// How the archive is encrypted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub encryption: Option<crate::location::Encryption>,
+    pub encryption: Option<crate::location::EncryptionSpec>,
     /// Alarms that etcd had raised, such as CORRUPT: they are in the snapshot, and a restore brings them back.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8), inner(length(max = 64)))]
     pub alarms: Vec<String>,
-    /// The masters' keys and settings in the archive, which `lifeboat rebuild` needs. Absent where that is off.
+    /// The masters' keys and settings in the archive, which `lifeboat rebuild` needs. Absent if saving them is turned
+    /// off.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub control_plane: Option<crate::control_plane::ControlPlaneFacts>,
     /// When the first agent began.
@@ -366,25 +377,25 @@ pub struct EtcdBackupStatus {
     /// From start to completion, seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duration_seconds: Option<i64>,
-    /// The same for people, such as `42s` or `3m5s`.
+    /// durationSeconds for people, such as `42s` or `3m5s`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32))]
     pub duration: Option<String>,
-    /// What was proven, and when.
+    /// The level at which the archive was verified, and when.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub verification: Option<Verification>,
+    pub verification: Option<ArchiveVerification>,
     /// Why the run failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<TaskError>,
-    /// What retention says.
+    /// Whether the schedule's retention keeps or deletes this backup, and why.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub expiry: Option<Expiry>,
-    /// Value of the annotation delete-archive that was refused because of a pin. It counts no more until it was
-    /// removed.
+    pub expiry: Option<ArchiveExpiry>,
+    /// Value of the annotation delete-archive that was refused because the backup was pinned. The annotation is ignored
+    /// until it is removed and set again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub deletion_refused: Option<String>,
-    /// The tries that failed, oldest first.
+    /// The attempts that failed, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 12))]
     pub attempts: Vec<FailedAttempt>,
@@ -392,12 +403,12 @@ pub struct EtcdBackupStatus {
 
 /// What was proven of an archive, and when.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Verification {
-    /// The level reached.
+pub struct ArchiveVerification {
+    /// The level that was reached: Checksum, Content or Members.
     pub level: VerificationLevel,
-    /// When.
+    /// When the archive was verified.
     pub time: Time,
-    /// Why no higher level was reached, where one was asked for.
+    /// Why the requested level was not reached, if it was not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shortfall: Option<TaskError>,
 }
@@ -405,7 +416,7 @@ pub struct Verification {
 /// What retention says of an archive.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Expiry {
+pub struct ArchiveExpiry {
     /// Keep or Expire.
     pub decision: ExpiryDecision,
     /// Why, such as "daily 2026-11-24".
@@ -413,11 +424,11 @@ pub struct Expiry {
     pub reasons: Vec<String>,
     /// Generation of the schedule when this was first decided.
     pub policy_generation: i64,
-    /// Listing of the bucket that it rested on then.
+    /// The listing of the location on which that decision was based.
     #[schemars(length(max = 64))]
     pub pass_id: String,
-    /// Of Expire: the newest good backups, which stay, one of a run. The archive goes only once theirs were seen in the
-    /// bucket.
+    /// For Expire: the newest good backups that are kept, one per run. This archive is deleted only after theirs were
+    /// found in the location.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(max = 253)))]
     pub remaining: Vec<String>,
@@ -436,13 +447,13 @@ pub enum ExpiryDecision {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FailedAttempt {
-    /// Which one.
+    /// Number of the attempt, from 1.
     pub attempt: i32,
-    /// On which node.
+    /// The master on which it ran.
     pub node_name: NodeName,
-    /// Why.
+    /// Why it failed.
     pub error: TaskError,
-    /// When the operator learnt it.
+    /// When the operator learnt of the failure.
     pub time: Time,
 }
 
@@ -455,16 +466,16 @@ pub struct BackupResult {
     /// Backup and Import: the archive that was written or found.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub archive: Option<ArchiveFacts>,
-    /// Verify: what was proven by reading the archive again.
+    /// Verify: the result of reading the archive again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub verification: Option<Verification>,
+    pub verification: Option<ArchiveVerification>,
     /// Pin: what `pin.json` says now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pin: Option<PinFacts>,
     /// Delete: the archive is gone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion: Option<DeletionFacts>,
-    /// Why nothing came of it.
+    /// Why the task failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<TaskError>,
 }
@@ -476,7 +487,7 @@ impl BackupResult {
     }
 
     /// What an archive was proven to be.
-    pub fn of_verification(verification: Verification) -> Self {
+    pub fn of_verification(verification: ArchiveVerification) -> Self {
         Self { verification: Some(verification), ..Self::default() }
     }
 
@@ -510,7 +521,7 @@ pub struct PinFacts {
 /// An archive that was deleted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DeletionFacts {
-    /// When the last of it was gone.
+    /// When the last of its files was deleted.
     pub time: Time,
 }
 
@@ -527,10 +538,10 @@ pub struct ArchiveFacts {
     /// Name of the member that was read.
     #[schemars(length(max = 253))]
     pub member: String,
-    /// Version of its server.
+    /// Version of that member's etcd server.
     #[schemars(length(max = 64))]
     pub etcd_version: String,
-    /// Version of its storage format, from etcd 3.6 on.
+    /// Version of etcd's storage format, from etcd 3.6 on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub storage_version: Option<String>,
@@ -540,14 +551,14 @@ pub struct ArchiveFacts {
     /// Newest revision in the snapshot. Absent at level Checksum, where the pages were not read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<i64>,
-    /// contentHash, 32 hex digits. Absent at level Checksum.
+    /// Hash over every revision in the snapshot, 32 hex digits. Absent at level Checksum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub content_hash: Option<String>,
     /// Revision up to which the snapshot is compacted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compact_revision: Option<i64>,
-    /// Entries of the database.
+    /// Entries in the database, counting every revision of a key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keys: Option<i64>,
     /// Size of the snapshot, bytes.
@@ -561,11 +572,11 @@ pub struct ArchiveFacts {
     pub start_time: Time,
     /// When the manifest was written.
     pub completion_time: Time,
-    /// What was proven, and when.
-    pub verification: Verification,
-    /// To whom it is encrypted.
+    /// The level at which the archive was verified, and when.
+    pub verification: ArchiveVerification,
+    /// The age recipients to which the archive is encrypted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub encryption: Option<crate::location::Encryption>,
+    pub encryption: Option<crate::location::EncryptionSpec>,
     /// What `pin.json` said when the archive was found in the bucket (Import).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pin: Option<PinFacts>,
@@ -573,7 +584,8 @@ pub struct ArchiveFacts {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8), inner(length(max = 64)))]
     pub alarms: Vec<String>,
-    /// The masters' keys and settings in the archive, which `lifeboat rebuild` needs. Absent where that is off.
+    /// The masters' keys and settings in the archive, which `lifeboat rebuild` needs. Absent if saving them is turned
+    /// off.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub control_plane: Option<crate::control_plane::ControlPlaneFacts>,
 }

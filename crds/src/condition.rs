@@ -125,7 +125,7 @@ names! {
         CredentialsMissing,
         /// The store refuses access, or its certificate is not trusted.
         AccessDenied,
-        /// The location belongs to the masters of another installation.
+        /// The location belongs to the masters of another installation, so this one cannot write to it.
         OwnedByAnother,
         /// There is no valid key to encrypt with.
         EncryptionKeyMissing,
@@ -139,7 +139,7 @@ names! {
         SnapshotFailed,
         /// The archive could not be stored.
         UploadFailed,
-        /// What was read or stored is not what it should be.
+        /// The snapshot or the stored archive is damaged, or members hold different data.
         VerificationFailed,
         /// etcd compacted its history while members were compared.
         CompactionMoved,
@@ -155,9 +155,9 @@ names! {
         ArchiveCorrupt,
         /// The location holds objects that belong to no backup. They are never deleted.
         ArchiveOrphaned,
-        /// The store does not allow the archive to be deleted.
+        /// The store has locked the archive against deletion.
         RetentionHeld,
-        /// The annotation keeps it for ever.
+        /// The annotation etcd.lifeboat.dev/pin keeps the backup for ever.
         Pinned,
         /// A restore interrupted it.
         Interrupted,
@@ -183,7 +183,7 @@ names! {
         Cancelled,
         /// A newer object replaced it.
         Superseded,
-        /// It is not known whether the decision was stored.
+        /// It is not known whether the masters' decision to commit or roll back was stored.
         InDoubt,
         /// The backup could not be opened, or not all of it was served.
         RehearsalFailed,

@@ -19,7 +19,7 @@ names! {
         BackupExpired,
         /// A backup was found in the location.
         BackupImported,
-        /// Somebody opened a backup for reading: every Secret in it.
+        /// Somebody opened a backup for reading, including every Secret in it.
         BackupOpened,
         /// A plan can be read.
         PlanReady,
@@ -51,7 +51,7 @@ names! {
         ArchiveMissing,
         /// More objects than before belong to no backup. They are never deleted.
         ArchiveOrphaned,
-        /// An archive was not deleted: the store holds it, it is pinned, or the annotation has a wrong value.
+        /// An archive was not deleted: the store has locked it, it is pinned, or the annotation has a wrong value.
         RetentionHeld,
         /// A restore's plan has blockers.
         PlanRefused,

@@ -51,7 +51,7 @@ pub struct BackupId(String);
 
 /// A text that is no backupId.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is no backupId: expected yyyymmdd-hhmmss-<8 hex digits>")]
+#[error("{0:?} is not a backupId: expected yyyymmdd-hhmmss-<8 hex digits>")]
 pub struct InvalidBackupId(pub String);
 
 impl BackupId {

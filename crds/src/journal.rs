@@ -221,7 +221,9 @@ pub enum Journal<R = Record> {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum JournalError {
     /// Bytes changed after they were written.
-    #[error("line {line} of the journal is damaged: do not go on with this node; see docs/restore-protocol.md, Damage")]
+    #[error(
+        "line {line} of the journal is damaged: do not go on with this master; see docs/restore-protocol.md, Damage"
+    )]
     Damaged {
         /// From 1.
         line: usize,

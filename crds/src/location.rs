@@ -13,6 +13,10 @@ use crate::{Condition, Time};
 #[doc(hidden)]
 pub use self::DirectoryView as Sight;
 
+// The names of release 0.1.0.
+#[doc(hidden)]
+pub use self::EncryptionSpec as Encryption;
+
 /// What the API server asks of a prefix.
 const IS_PLAIN_PREFIX: &str = "!self.startsWith('/') && !self.endsWith('/') && !self.contains('//') && \
                                !self.split('/').exists(s, s == '..' || s == '.')";
@@ -31,8 +35,8 @@ const IS_HTTP_URL: &str = "isURL(self) && (self.startsWith('https://') || self.s
     group = "etcd.lifeboat.dev",
     version = "v1alpha1",
     kind = "EtcdBackupLocation",
-    doc = "Where archives go: a bucket of an S3 store, of Azure or of Google, or a directory mounted on every \
-           master. Probed by an agent.",
+    doc = "Where backups are stored: an S3, Azure or Google bucket, or a directory mounted on every master. An agent \
+         probes it regularly.",
     plural = "etcdbackuplocations",
     namespaced,
     status = "EtcdBackupLocationStatus",
@@ -80,7 +84,7 @@ pub struct EtcdBackupLocationSpec {
     pub access_mode: AccessMode,
     /// Encrypts archives before they leave the master.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub encryption: Option<Encryption>,
+    pub encryption: Option<EncryptionSpec>,
 }
 
 /// A bucket of an S3 store.
@@ -90,7 +94,7 @@ pub struct S3Location {
     /// Bucket name; it must exist.
     #[schemars(length(min = 3, max = 255))]
     pub bucket: String,
-    /// Everything of Lifeboat lies below this prefix. Several clusters may share one.
+    /// Lifeboat stores everything below this prefix. Several clusters may share one.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 512))]
     #[x_kube(validation = Rule::new(IS_PLAIN_PREFIX).message(IS_PLAIN_PREFIX_MESSAGE))]
@@ -100,13 +104,13 @@ pub struct S3Location {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 64))]
     pub region: Option<String>,
-    /// URL of the store where it is not AWS.
+    /// URL of the store. Leave it out for AWS.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     #[x_kube(validation = Rule::new(IS_HTTP_URL)
         .message("endpoint must be a URL such as https://minio.example.org:9000"))]
     pub endpoint: Option<String>,
-    /// Addresses the bucket in the path instead of the host name, as most stores other than AWS need it.
+    /// Put the bucket in the URL's path instead of the host name. Most stores other than AWS need this.
     #[serde(default)]
     pub force_path_style: bool,
     /// ConfigMap with the PEM certificates of the store's CA.
@@ -119,14 +123,14 @@ pub struct S3Location {
     /// Accepts any certificate of the store. For experiments only.
     #[serde(default, skip_serializing_if = "std::ops::Not::not", rename = "insecureSkipTLSVerify")]
     pub insecure_skip_tls_verify: bool,
-    /// Encryption by the store.
+    /// Have the store encrypt the archives at rest, with its own keys or a KMS key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub server_side_encryption: Option<ServerSideEncryption>,
     /// Storage class of the archives, such as STANDARD_IA.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 64))]
     pub storage_class: Option<String>,
-    /// Object lock set on every archive.
+    /// Lock every archive against deletion for a number of days.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub object_lock: Option<ObjectLock>,
 }
@@ -142,7 +146,7 @@ pub struct AzureLocation {
     /// Name of the container; it must exist.
     #[schemars(length(min = 3, max = 63), pattern("^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
     pub container: String,
-    /// Everything of Lifeboat lies below this prefix. Several clusters may share one.
+    /// Lifeboat stores everything below this prefix. Several clusters may share one.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 512))]
     #[x_kube(validation = Rule::new(IS_PLAIN_PREFIX).message(IS_PLAIN_PREFIX_MESSAGE))]
@@ -151,8 +155,9 @@ pub struct AzureLocation {
     /// Which of Microsoft's clouds; by default AzurePublicCloud.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cloud: Option<AzureCloud>,
-    /// URL of the account's blob service where it is not https://ACCOUNT.blob.core.windows.net or its like in another
-    /// cloud: a domain of your own, or an emulator such as http://azurite:10000/devstoreaccount1.
+    /// URL of the account's blob service, if it is not the default of its cloud (such as
+    /// https://ACCOUNT.blob.core.windows.net): a custom domain, or an emulator such as
+    /// http://azurite:10000/devstoreaccount1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     #[x_kube(validation = Rule::new(IS_HTTP_URL).message("endpoint must be a URL such as https://backups.example.org"))]
@@ -169,7 +174,7 @@ pub struct AzureLocation {
     /// Access tier of what is written; by default that of the account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub access_tier: Option<AzureAccessTier>,
-    /// Object lock set on every archive.
+    /// Lock every archive against deletion for a number of days (a version-level immutability policy).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub object_lock: Option<ObjectLock>,
 }
@@ -203,13 +208,13 @@ pub struct GcsLocation {
     /// Bucket name; it must exist.
     #[schemars(length(min = 3, max = 222), pattern("^[a-z0-9][-_.a-z0-9]*[a-z0-9]$"))]
     pub bucket: String,
-    /// Everything of Lifeboat lies below this prefix. Several clusters may share one.
+    /// Lifeboat stores everything below this prefix. Several clusters may share one.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 512))]
     #[x_kube(validation = Rule::new(IS_PLAIN_PREFIX).message(IS_PLAIN_PREFIX_MESSAGE))]
     #[x_kube(validation = Rule::new(HAS_NO_OUTER_BLANK).message(HAS_NO_OUTER_BLANK_MESSAGE))]
     pub prefix: String,
-    /// URL of the service where it is not https://storage.googleapis.com or that of the key's own cloud. By http:// no
+    /// URL of the service, if it is not https://storage.googleapis.com or that of the key's own cloud. With http:// no
     /// credentials are sent: that is for emulators.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
@@ -219,11 +224,11 @@ pub struct GcsLocation {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_bundle_ref: Option<KeySelector>,
     /// Secret with the JSON of a service account, or of a workload identity federation, under any key. Without it the
-    /// file that GOOGLE_APPLICATION_CREDENTIALS of the agent names applies, else the service account of the master's
+    /// agent uses the file named by its GOOGLE_APPLICATION_CREDENTIALS, or else the service account of the master's
     /// machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub credentials_secret_ref: Option<ObjectName>,
-    /// Object lock set on every archive.
+    /// Lock every archive against deletion for a number of days (object retention).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub object_lock: Option<ObjectLock>,
 }
@@ -270,7 +275,7 @@ pub enum AccessMode {
 
 /// Encryption of archives before upload.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Encryption {
+pub struct EncryptionSpec {
     /// age recipients, all of one kind (`age1…` or the post-quantum `age1pq1…`); the private keys never enter the
     /// cluster.
     #[schemars(length(min = 1, max = 16), inner(length(min = 1, max = 2048)))]
@@ -303,9 +308,9 @@ pub enum ServerSideEncryptionType {
 /// Object lock set on every archive. At Azure it is a version-level immutability policy, at Google object retention.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ObjectLock {
-    /// Governance can be lifted by those with the right, Compliance by nobody.
+    /// Governance: users with the permission can lift the lock. Compliance: nobody can.
     pub mode: ObjectLockMode,
-    /// Days an archive is locked.
+    /// For how many days after it is written an archive is locked.
     #[schemars(range(min = 1, max = 36500))]
     pub days: i32,
 }
@@ -334,45 +339,45 @@ pub struct EtcdBackupLocationStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
-    /// The agent asked to probe or list.
+    /// Which master's agent the operator has asked to probe or list the location.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub assignment: Option<Assignment>,
-    /// What that agent says.
+    /// Progress and result of that task, written by the agent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub execution: Option<Execution<LocationResult>>,
-    /// Kind of store, for the column: `S3`, `Azure`, `GCS` or `Directory`.
+    /// Kind of store: `S3`, `Azure`, `GCS` or `Directory`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub provider: Option<String>,
     /// When the location was last probed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_probe_time: Option<Time>,
-    /// The last listings.
+    /// When the archives in the location were last listed, and what that found.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub catalog: Option<CatalogPass>,
-    /// Endpoint of the S3 store that the location led to last; empty for AWS.
+    /// The S3 endpoint that the location last pointed to; empty for AWS.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     pub endpoint: Option<String>,
-    /// When it came to lead to another one: older archives may lie in the store of before.
+    /// When the endpoint last changed: older archives may still be in the previous store.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub endpoint_change_time: Option<Time>,
-    /// Whether the store proved that it creates an object only where none is.
+    /// Whether the store was proven to refuse creating an object that exists already.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub conditional_writes: Option<bool>,
-    /// Whether the bucket keeps what is deleted as old versions, which take room until a rule of it removes them.
+    /// Whether the bucket keeps deleted objects as old versions, which take space until a lifecycle rule removes them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keeps_versions: Option<bool>,
-    /// The store's clock less the agent's, seconds.
+    /// The store's clock minus the agent's, seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_skew_seconds: Option<i64>,
-    /// Whose prefix it is.
+    /// The cluster and masters that may write and delete here, from `owner.json`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
-    /// This cluster's archives in it.
+    /// Number, size and age of this cluster's archives in the location.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backups: Option<ArchiveSummary>,
-    /// Which directory each master sees, as far as its agent has told; all must see the same. Of directories alone.
+    /// For directory locations: which directory each master sees, as reported by its agent. All must see the same one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub sights: Vec<DirectoryView>,
@@ -382,9 +387,9 @@ pub struct EtcdBackupLocationStatus {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DirectoryView {
-    /// The master.
+    /// Name of the master's Node.
     pub node_name: NodeName,
-    /// What it read in the mark that the first probe leaves there.
+    /// The id that it read in the marker file, which the first probe writes into the directory.
     #[schemars(length(max = 64))]
     pub directory_id: String,
 }
@@ -399,18 +404,17 @@ pub struct CatalogPass {
     /// When the last listing was asked for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time: Option<Time>,
-    /// When the last listing of everything, with nothing left to do, was asked for.
+    /// When the last full listing that left nothing to do was requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub full_pass_time: Option<Time>,
-    /// What an administrator should know of the last listing of everything: objects that belong to no backup, manifests
-    /// that cannot be read.
+    /// Problems that the last full listing found: objects that belong to no backup, manifests that cannot be read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 2048))]
     pub note: Option<String>,
-    /// Objects that belong to no backup, of the last listing of everything. They are never deleted.
+    /// Objects that belong to no backup, as of the last full listing. They are never deleted.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub orphans: i64,
-    /// Why the last listing failed, where it did.
+    /// Why the last listing failed, if it did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<TaskError>,
 }
@@ -458,28 +462,28 @@ pub struct ArchiveSummary {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LocationResult {
-    /// Generation of the spec that was tried.
+    /// Generation of the spec that was probed.
     pub observed_generation: i64,
     /// Why the location cannot be used.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<TaskError>,
-    /// Why it can be read but not written; absent where it can, or where that was not tried (ReadOnly).
+    /// Why the location can be read but not written; absent if it can be written, or if that was not tried (ReadOnly).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub write_error: Option<TaskError>,
-    /// Kind of store.
+    /// Kind of store: `S3`, `Azure`, `GCS` or `Directory`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub provider: Option<String>,
-    /// Whether conditional creation was proven.
+    /// Whether the store was proven to refuse creating an object that exists already.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub conditional_writes: Option<bool>,
-    /// Whether the bucket keeps what is deleted as old versions, which take room until a rule of it removes them.
+    /// Whether the bucket keeps deleted objects as old versions, which take space until a lifecycle rule removes them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keeps_versions: Option<bool>,
-    /// The store's clock less the agent's, seconds.
+    /// The store's clock minus the agent's, seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_skew_seconds: Option<i64>,
-    /// This cluster's archives.
+    /// Number, size and age of this cluster's archives in the location.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backups: Option<ArchiveSummary>,
     /// When the answer came.
@@ -495,7 +499,7 @@ pub struct LocationResult {
     /// What a listing found (Catalog).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub catalog: Option<CatalogReport>,
-    /// Which directory this master sees; absent for buckets, and where nobody may leave a mark (ReadOnly).
+    /// Id of the directory that this master sees; absent for buckets, and if no marker file may be written (ReadOnly).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub directory_id: Option<String>,
@@ -505,45 +509,45 @@ pub struct LocationResult {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CatalogReport {
-    /// Identity of the pass.
+    /// Identity of this listing.
     #[schemars(length(max = 64))]
     pub pass_id: String,
-    /// Whether everything was listed and compared, or only what is newer than the pass before saw.
+    /// True if everything was listed and compared; false if only what is newer than the previous listing.
     pub is_full: bool,
-    /// Where the archives lie, as other tools find it: what a record names elsewhere is of another place.
+    /// URL of the folder that holds the archives. An EtcdBackup whose archive is outside it belongs to another place.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 2048))]
     pub root: Option<String>,
-    /// Whether something was left over, so that the next pass should come at once.
+    /// Whether work was left over, so that the next listing should follow at once.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_more: bool,
-    /// Records that were made for archives that had none.
+    /// EtcdBackups that were created for archives that had none.
     pub imported: i64,
     /// Backups whose archive is gone (backupIds).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(max = 64)))]
     pub missing: Vec<String>,
-    /// Backups whose archive was deleted by the command line, and by whom and when in the words of `expired.json`.
+    /// Backups whose archive was deleted from the command line, with who deleted it and when, from `expired.json`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub deleted: Vec<AlteredArchive>,
-    /// Backups whose archive is another than the one that was written.
+    /// Backups whose archive differs from what was written.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub corrupt: Vec<AlteredArchive>,
-    /// Backups that were told as missing or corrupt, and whose archive is as it should be (backupIds).
+    /// Backups that were reported as missing or corrupt, and whose archive is intact again (backupIds).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(max = 64)))]
     pub recovered: Vec<String>,
     /// Objects below `backups/` that belong to no backup and may not be deleted.
     pub orphans: i64,
-    /// Some of their keys.
+    /// The keys of some of those objects.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8), inner(length(max = 1024)))]
     pub orphan_examples: Vec<String>,
     /// Manifests that could not be used.
     pub unreadable: i64,
-    /// Some of them, with the reason.
+    /// Some of those manifests, each with the reason.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8))]
     pub unreadable_examples: Vec<AlteredArchive>,
@@ -553,10 +557,10 @@ pub struct CatalogReport {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AlteredArchive {
-    /// Which backup.
+    /// The backupId of the backup concerned.
     #[schemars(length(max = 64))]
     pub backup_id: String,
-    /// What is wrong with it.
+    /// What is wrong with its archive, or who deleted it.
     #[schemars(length(max = 1024))]
     pub message: String,
 }

@@ -173,10 +173,10 @@ pub enum MacError {
     #[error("the document carries no MAC: somebody else wrote it; it is ignored")]
     Missing,
     /// Not base64, or not the MAC of this content for this place.
-    #[error("the document's MAC does not fit: it is forged, or lies where another belongs; it is ignored")]
+    #[error("the document's MAC does not match: it is forged, or was copied from another place; it is ignored")]
     Forged,
     /// The MAC fits, and the content is of another place.
-    #[error("the document says itself that it belongs elsewhere; it is ignored")]
+    #[error("the document's content says that it belongs in another place; it is ignored")]
     Misplaced,
     /// The content cannot be read, or written as canonical JSON.
     #[error(transparent)]

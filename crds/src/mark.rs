@@ -213,10 +213,10 @@ impl fmt::Display for Reason {
             Self::Cancelled => "the restore was cancelled",
             Self::PeerLeft => "another member gave up",
             Self::DeadlineExceeded => "the step took longer than the order allows",
-            Self::StepFailed => "a step cannot be done on this node",
+            Self::StepFailed => "a step cannot be done on this master",
             Self::MembersDiffer => "the members do not hold the same data",
-            Self::LostMemberAnswers => "a member that was said to be lost answers",
-            Self::ByHand => "a human decided by: lifeboat restore decide",
+            Self::LostMemberAnswers => "a member that was declared lost is answering",
+            Self::ByHand => "an administrator decided, with `lifeboat restore decide`",
             Self::DecidedBefore => "it was decided before; the store had lost the decision",
         })
     }

@@ -7,12 +7,16 @@ use crate::document::Envelope;
 use crate::identifier::BackupId;
 use crate::location::Owner;
 
+// The names of release 0.1.0.
+#[doc(hidden)]
+pub use self::DeletionRecord as Expired;
+
 /// `owner.json` as stored: the hosts that may write and delete below a cluster's prefix.
 pub type OwnerDocument = Envelope<OwnerRecord>;
 /// `pin.json` as stored.
 pub type PinDocument = Envelope<Pin>;
 /// `expired.json` as stored.
-pub type ExpiredDocument = Envelope<Expired>;
+pub type ExpiredDocument = Envelope<DeletionRecord>;
 
 /// `owner.json`: whose prefix it is, and whether it was taken from others.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -78,7 +82,7 @@ pub struct Pin {
 /// finished.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Expired {
+pub struct DeletionRecord {
     /// Which backup.
     pub backup_id: BackupId,
     /// Who let it go: a schedule's policy, or a human by annotation or command.

@@ -9,13 +9,17 @@ use serde::{Deserialize, Serialize};
 use crate::quantity::Quantity;
 use crate::{Condition, Time};
 
+// The names of release 0.1.0.
+#[doc(hidden)]
+pub use self::{MemberAgreement as Agreement, MemberDivergence as Divergence};
+
 /// One master as its agent sees it. Made by the agent; the name is the node's.
 #[derive(CustomResource, KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[kube(
     group = "etcd.lifeboat.dev",
     version = "v1alpha1",
     kind = "EtcdMember",
-    doc = "One master as its agent sees it. Made by the agent; the name is the node's.",
+    doc = "One master as its agent sees it. The agent creates it, under the name of the Node.",
     plural = "etcdmembers",
     namespaced,
     no_spec,
@@ -61,7 +65,7 @@ pub struct EtcdMemberStatus {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberFacts {
-    /// Version of the etcd server.
+    /// Version of the etcd server on this master.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub version: Option<String>,
@@ -77,13 +81,13 @@ pub struct MemberFacts {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub name: Option<String>,
-    /// Whether it leads.
+    /// Whether the member is etcd's leader.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub is_leader: Option<bool>,
-    /// Whether it is a learner.
+    /// Whether the member is a learner, which is catching up and does not vote.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub is_learner: Option<bool>,
-    /// Whether it sees a leader.
+    /// Whether the member sees a leader. Without one it takes no writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub has_leader: Option<bool>,
     /// Its revision at the last heartbeat.
@@ -92,23 +96,23 @@ pub struct MemberFacts {
     /// Size of the database, for people.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub db_size: Option<Quantity>,
-    /// Used part of it, for people.
+    /// dbSizeInUseBytes, for people.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub db_size_in_use: Option<Quantity>,
     /// Size of the database, bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub db_size_bytes: Option<i64>,
-    /// Used part of it, bytes.
+    /// Part of the database that is in use, bytes. Defragmenting frees the rest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub db_size_in_use_bytes: Option<i64>,
-    /// Quota of the database.
+    /// Size at which etcd raises the alarm NOSPACE (--quota-backend-bytes).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quota: Option<Quantity>,
     /// Alarms raised by this member, such as NOSPACE.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(max = 64)))]
     pub alarms: Vec<String>,
-    /// What this member complains about besides alarms and a missing leader, in etcd's words.
+    /// Errors that this member reports besides alarms and a missing leader, in etcd's words.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(max = 1024)))]
     pub errors: Vec<String>,
@@ -120,65 +124,65 @@ pub struct MemberFacts {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(max = 512)))]
     pub advertised_endpoints: Vec<String>,
-    /// etcd's data directory on the host.
+    /// etcd's data directory on the master.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub data_dir: Option<String>,
-    /// Whether this master's API server speaks to etcd by loopback alone, and so to this member. Where all do, a
+    /// Whether this master's API server connects to etcd only over loopback, and so only to this member. If all do, a
     /// restored etcd is started once instead of twice.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub loopback_api_server: Option<bool>,
-    /// What kind of control plane this is: StaticPods, Kublr, or a word for one that is recognised but not understood.
+    /// Kind of control plane: StaticPods, Kublr, or the name of one that Lifeboat recognises but does not support.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub platform: Option<String>,
-    /// Why the member cannot be used, in words; absent where it can.
+    /// Why the member cannot be backed up; absent if it can.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 4096))]
     pub problem: Option<String>,
-    /// etcd tools on this host by minor version.
+    /// Versions of etcd's tools on this master, by minor version.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub tool_versions: BTreeMap<String, String>,
-    /// Free space.
+    /// Free disk space on this master for restores and for buffering uploads, bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub free_bytes: Option<FreeBytes>,
-    /// The client certificate the agent uses.
+    /// Expiry of the client certificate that the agent uses for etcd.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificates: Option<Certificates>,
     /// Version of the agent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub agent_version: Option<String>,
-    /// When the agent last wrote. Judged by how long it was seen unchanged.
+    /// When the agent last reported. The operator judges by how long this stays unchanged, not by the time itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub heartbeat_time: Option<Time>,
     /// Highest revision this agent ever saw.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub highest_revision_seen: Option<i64>,
-    /// Random identity of the host, on its disk and not in etcd.
+    /// Random id of this master, stored on its disk and not in etcd. A location's `owner.json` lists these ids.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub host_id: Option<String>,
-    /// That the last comparison by this agent found members with different data. It counts until a later one, by
-    /// whichever agent, finds them equal.
+    /// Set if this agent's last comparison found members with different data. It applies until a later comparison, by
+    /// any agent, finds them equal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub divergence: Option<Divergence>,
-    /// That the last comparison by this agent found the members equal.
+    pub divergence: Option<MemberDivergence>,
+    /// Set if this agent's last comparison found the members equal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub agreement: Option<Agreement>,
-    /// Outcome of the last restore on this host.
+    pub agreement: Option<MemberAgreement>,
+    /// Outcome of the last restore on this master.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_restore: Option<LastRestore>,
-    /// Why this master could not take part in a restore of all, in words; absent where it could.
+    /// Why this master could not take part in a restore of all masters; absent if it could.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub restore_obstacle: Option<String>,
-    /// Port on this master's loopback at which its agent opens backups for reading; absent where it may not.
+    /// Port on this master's loopback at which its agent opens backups for reading; absent if it may not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 65535))]
     pub opening_port: Option<i32>,
-    /// Locations that this agent reaches, but the executor of a restore would not: it runs on the host itself, without
-    /// the API.
+    /// Locations that this agent can reach, but a restore could not: its executor runs outside the pod, without the
+    /// API.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub unreachable_locations: Vec<UnreachableLocation>,
@@ -190,7 +194,7 @@ pub struct UnreachableLocation {
     /// Name of the EtcdBackupLocation.
     #[schemars(length(max = 253))]
     pub name: String,
-    /// Why not, in words.
+    /// Why the executor cannot reach it.
     #[schemars(length(max = 800))]
     pub message: String,
 }
@@ -198,33 +202,33 @@ pub struct UnreachableLocation {
 /// Members that answered with different hashes of their keys, up to one revision and one compaction, twice.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Divergence {
-    /// Up to which revision.
+pub struct MemberDivergence {
+    /// The revision up to which the members' keys were hashed.
     pub revision: i64,
     /// Each member that was compared, with its hash.
     #[schemars(length(max = 16), inner(length(max = 300)))]
     pub members: Vec<String>,
-    /// When it was seen.
+    /// When the members were compared.
     pub time: Time,
 }
 
 /// Members that answered with one hash of their keys, which is that of a snapshot, too.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Agreement {
-    /// Up to which revision.
+pub struct MemberAgreement {
+    /// The revision up to which the members' keys were hashed.
     pub revision: i64,
     /// Names of the members that were compared.
     #[schemars(length(max = 16), inner(length(max = 300)))]
     pub members: Vec<String>,
-    /// When it was seen.
+    /// When the members were compared.
     pub time: Time,
 }
 
-impl Agreement {
+impl MemberAgreement {
     /// Whether the members that differed were found equal since. By the clocks of two masters alone it could seem so;
     /// by revisions alone it could after a restore, which may bring lower ones.
-    pub fn is_after(&self, Divergence { revision, members, time }: &Divergence) -> bool {
+    pub fn is_after(&self, MemberDivergence { revision, members, time }: &MemberDivergence) -> bool {
         // Each with its hash, `m0 (0a1b2c3d)`.
         let is_named = |member: &String| {
             let name = member.rsplit_once(" (").map_or(member.as_str(), |(name, _hash)| name);
@@ -238,10 +242,10 @@ impl Agreement {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FreeBytes {
-    /// On the file system of etcd's data directory, without the 5 % of it that a restore leaves free.
+    /// On the file system of etcd's data directory, minus the 5 % of it that a restore leaves free.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub data_dir: Option<i64>,
-    /// On the file system of the spool.
+    /// On the file system where the agent buffers uploads (the spool).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub spool: Option<i64>,
 }
@@ -250,7 +254,7 @@ pub struct FreeBytes {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Certificates {
-    /// When it ends.
+    /// When the certificate expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_after: Option<Time>,
 }
@@ -266,12 +270,12 @@ pub struct LastRestore {
     #[serde(rename = "ref")]
     #[schemars(length(max = 253))]
     pub ref_: String,
-    /// Attempt of the request.
+    /// The spec.attempt of the EtcdRestore.
     pub attempt: i32,
     /// How it ended.
     #[schemars(length(max = 64))]
     pub outcome: String,
-    /// In words.
+    /// The outcome, explained for people.
     #[serde(default)]
     #[schemars(length(max = 4096))]
     pub message: String,
@@ -279,10 +283,10 @@ pub struct LastRestore {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub backup_id: Option<String>,
-    /// Revision after it.
+    /// etcd's revision after the restore.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<i64>,
-    /// How long the API was away, seconds.
+    /// How long the API was down, seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outage_seconds: Option<i64>,
     /// When it ended.

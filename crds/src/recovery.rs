@@ -41,37 +41,37 @@ pub const LONGEST_REPORT_LINE: usize = 400;
 #[cfg_attr(test, kube(cel))]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = Rule::new("has(self.targetNamespace) || has(self.objects) || has(self.selector)")
-    .message("say what is to come back: set targetNamespace, objects or selector"))]
+    .message("say what to recover: set targetNamespace, objects or selector"))]
 #[x_kube(validation = Rule::new("!(has(self.objects) && has(self.selector))")
     .message("set objects or selector, not both"))]
 pub struct EtcdRecoverySpec {
-    /// The EtcdBackup. It is pinned first, and stays so.
+    /// The EtcdBackup to take the objects from. It is pinned first, and stays pinned.
     pub backup_ref: ObjectName,
-    /// The ServiceAccount of this namespace that reads and writes the cluster.
+    /// The ServiceAccount of this namespace whose permissions are used to read and write the cluster.
     #[schemars(length(min = 1, max = 253), pattern(r"^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$"))]
     pub service_account_name: String,
-    /// The namespace that the objects were in. Alone, it means all of them.
+    /// The namespace that the objects were in. Without objects or selector, everything in it is recovered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63), pattern(r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
     pub target_namespace: Option<String>,
-    /// Only these, as KIND/NAME.
+    /// Recover only these objects, as KIND/NAME.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 256), inner(length(max = 600)))]
     pub objects: Vec<String>,
-    /// Only those with these labels, as for `kubectl -l`.
+    /// Recover only objects with these labels, as for `kubectl -l`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 1024))]
     pub selector: Option<String>,
-    /// Makes objects that exist and differ as they were.
+    /// Overwrite objects that exist and differ from the backup.
     #[serde(default)]
     pub replace: bool,
-    /// Gives claims their volumes again that are still there.
+    /// Bind recovered PersistentVolumeClaims to their old volumes again, if those still exist.
     #[serde(default)]
     pub bind_volumes: bool,
     /// The age identity for an encrypted backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub identity_secret_ref: Option<KeySelector>,
-    /// Copy status.approvalCode here; anything else and nothing happens.
+    /// Copy status.approvalCode here to start the recovery. Any other value starts nothing.
     #[serde(default)]
     #[schemars(length(max = 64))]
     pub approval: String,
@@ -107,7 +107,7 @@ pub struct EtcdRecoveryStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
-    /// The request that this status is about.
+    /// Digest of the request that this status describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub request_digest: Option<String>,
@@ -124,10 +124,10 @@ pub struct EtcdRecoveryStatus {
     /// Why there is no plan, or no outcome.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<TaskError>,
-    /// The agent asked to act.
+    /// Which master's agent the operator has asked to plan or carry out the recovery.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub assignment: Option<Assignment>,
-    /// What that agent says.
+    /// Progress and result of that task, written by the agent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub execution: Option<Execution<RecoveryResult>>,
 }
@@ -135,14 +135,14 @@ pub struct EtcdRecoveryStatus {
 /// A plan, or what came of it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RecoveryReport {
-    /// Objects that are written.
+    /// Number of objects that are written.
     pub objects: i64,
-    /// Objects that are refused, or still being deleted.
+    /// Number of objects that are refused, or still being deleted.
     pub blocked: i64,
-    /// The details.
+    /// The plan or outcome in detail, as lines for people.
     #[schemars(length(max = MOST_REPORT_LINES), inner(length(max = LONGEST_REPORT_LINE)))]
     pub lines: Vec<String>,
-    /// Stands for the steps.
+    /// Digest of the plan's steps.
     #[schemars(length(max = 64))]
     pub digest: String,
 }
@@ -156,7 +156,7 @@ pub struct RecoveryResult {
     /// The approved plan was carried out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<RecoveryReport>,
-    /// Why nothing came of it.
+    /// Why the task failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<TaskError>,
 }

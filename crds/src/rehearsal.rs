@@ -38,7 +38,7 @@ pub struct RehearsalStatus {
     /// When the last good one ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_success_time: Option<Time>,
-    /// What the last one found.
+    /// What the last rehearsal proved, or why it failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_result: Option<RehearsalResult>,
 }

@@ -68,7 +68,7 @@ pub struct EtcdRestoreSpec {
     /// Re-initialises one member from the quorum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member: Option<MemberRestore>,
-    /// Copy status.plan.approvalCode here; anything else and nothing happens.
+    /// Copy status.plan.approvalCode here to start the restore. Any other value starts nothing.
     #[serde(default)]
     #[schemars(length(max = 64))]
     pub approval: String,
@@ -79,7 +79,7 @@ pub struct EtcdRestoreSpec {
         .message("attempt never decreases; raise it to run the same request again")
         .reason(Reason::FieldValueForbidden))]
     pub attempt: i32,
-    /// Calls the restore off; honoured until the decision.
+    /// Cancels the restore; honoured until the masters have decided to commit or roll back.
     #[serde(default)]
     pub cancel: bool,
 }
@@ -92,28 +92,30 @@ fn default_attempt() -> i32 {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterRestore {
-    /// Which backup.
+    /// The backup to restore: set exactly one of backupRef, latest, archive.
     pub from: RestoreSource,
-    /// Masters destroyed, or to be wiped before they are powered on. Every other known master takes part.
+    /// Masters that are destroyed, or will be wiped before they are powered on. Every other known master takes part.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 9), extend("x-kubernetes-list-type" = "set"))]
     pub lost: Vec<NodeName>,
-    /// Location for order and marks; needed when the source is ReadOnly.
+    /// Location through which the masters coordinate the restore; needed if the backup's location is ReadOnly.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub coordination_ref: Option<ObjectName>,
-    /// Waits after the decision, before any API server starts, for `lifeboat restore release`.
+    /// After the masters' decision, and before any API server starts, wait for `lifeboat restore release`.
     #[serde(default)]
     pub hold_before_release: bool,
-    /// Backup of the state about to be replaced.
+    /// Whether the state about to be replaced is backed up first. Required: no restore without that, unless etcd no
+    /// longer serves. BestEffort: tried once. Skip: not taken.
     #[serde(default)]
     pub safety_backup: SafetyBackup,
     /// Where the identity for an encrypted backup comes from.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub decryption: Option<Decryption>,
-    /// Which kubelets are restarted afterwards.
+    /// Which kubelets are restarted afterwards: ControlPlane (the masters'), All (also the workers', one after another)
+    /// or None.
     #[serde(default)]
     pub restart_kubelets: RestartKubelets,
-    /// Bounds on time.
+    /// Time limits for staging the data and for the outage of the API.
     #[serde(default)]
     pub timeouts: RestoreTimeouts,
 }
@@ -124,10 +126,10 @@ pub struct ClusterRestore {
 #[x_kube(validation = Rule::new("[has(self.backupRef), has(self.latest), has(self.archive)].exists_one(x, x)")
     .message("set exactly one of backupRef, latest, archive"))]
 pub struct RestoreSource {
-    /// An EtcdBackup.
+    /// An EtcdBackup of this namespace, by name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup_ref: Option<ObjectName>,
-    /// The newest good backup.
+    /// The newest good backup of a schedule or in a location.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub latest: Option<LatestBackup>,
     /// An archive that need not have an EtcdBackup.
@@ -141,13 +143,13 @@ pub struct RestoreSource {
 #[x_kube(validation = Rule::new("[has(self.scheduleRef), has(self.locationRef)].exists_one(x, x)")
     .message("set exactly one of scheduleRef, locationRef"))]
 pub struct LatestBackup {
-    /// Of this schedule.
+    /// Choose among the backups of this EtcdBackupSchedule.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub schedule_ref: Option<ObjectName>,
-    /// In this location.
+    /// Choose among the backups in this EtcdBackupLocation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub location_ref: Option<ObjectName>,
-    /// None newer than this.
+    /// Ignore backups newer than this time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_after: Option<Time>,
 }
@@ -156,9 +158,9 @@ pub struct LatestBackup {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ArchiveReference {
-    /// The location.
+    /// The EtcdBackupLocation that holds the archive.
     pub location_ref: ObjectName,
-    /// The archive's identity there.
+    /// The archive's backupId, as `lifeboat backup list` shows it.
     #[schemars(length(min = 1, max = 64))]
     pub backup_id: String,
 }
@@ -206,11 +208,11 @@ pub enum RestartKubelets {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RestoreTimeouts {
-    /// Longest staging, seconds.
+    /// Longest time to download the backup and put its data on each master's disk, seconds.
     #[serde(default = "default_stage_seconds")]
     #[schemars(range(min = 60, max = 86400))]
     pub stage_seconds: i64,
-    /// Longest time without API before everything is put back, seconds.
+    /// Longest time that the API may be down before the restore is rolled back, seconds.
     #[serde(default = "default_outage_seconds")]
     #[schemars(range(min = 60, max = 86400))]
     pub outage_seconds: i64,
@@ -234,7 +236,7 @@ impl Default for RestoreTimeouts {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberRestore {
-    /// The master whose member it is.
+    /// The master whose member is re-initialised (the name of its Node).
     pub node_name: NodeName,
 }
 
@@ -256,35 +258,35 @@ pub struct EtcdRestoreStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
-    /// The agent asked to plan or order.
+    /// Which master's agent the operator has asked to plan the restore or write its order.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub assignment: Option<Assignment>,
-    /// What that agent says.
+    /// Progress and result of that task, written by the agent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub execution: Option<Execution<RestoreResult>>,
-    /// Cluster or Member, for the column.
+    /// Cluster (all masters) or Member (one member).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub kind: Option<String>,
-    /// Such as "2/3", for the column.
+    /// How many of the masters that take part have reported, such as "2/3".
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub nodes_ready: Option<String>,
-    /// The attempt that this status is of.
+    /// The spec.attempt that this status describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attempt: Option<i32>,
     /// Identity of the restore, the same for a re-created object.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub restore_id: Option<String>,
-    /// Such as "4/10 Quiesce", for the column.
+    /// The step that the restore is at, such as "4/10 Quiesce".
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub step: Option<String>,
-    /// What would happen.
+    /// What the restore would do. Read it before you approve.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plan: Option<RestorePlan>,
-    /// How far each master is; written by its agent.
+    /// Progress of each master, written by its agent.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 9))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["nodeName".into()]))]
@@ -296,10 +298,10 @@ pub struct EtcdRestoreStatus {
     /// Revision of the restored cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restored_revision: Option<i64>,
-    /// How long the API was away, seconds.
+    /// How long the API was down, seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outage_seconds: Option<i64>,
-    /// How the other nodes fared.
+    /// Whether the worker nodes came back after the restore.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workers: Option<Workers>,
 }
@@ -310,16 +312,16 @@ pub struct RestoreResult {
     /// Why the task failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<TaskError>,
-    /// Of Plan: what the agent found out.
+    /// Plan: what the agent found out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plan: Option<PlanReport>,
-    /// Of Order: the order that counts.
+    /// Order: the order that the masters carry out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub order: Option<OrderReport>,
-    /// Of Plan for one member: what its agent found out.
+    /// Plan for one member: what its agent found out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member: Option<MemberReport>,
-    /// Of Order for one member: how it ended.
+    /// Order for one member: how the re-initialisation ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ended: Option<MemberEnd>,
 }
@@ -328,11 +330,11 @@ pub struct RestoreResult {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberReport {
-    /// The master.
+    /// The master whose member would be re-initialised.
     pub master: PlannedMember,
-    /// Its member as it is, and whether the others can spare it.
+    /// The member's state, and whether the others keep quorum without it.
     pub member: MemberPlan,
-    /// What speaks against it, or is to be known.
+    /// Blockers and warnings for the plan.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub findings: Vec<Finding>,
@@ -348,18 +350,18 @@ pub struct MemberPlan {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub member_id: Option<String>,
-    /// How it is, in words.
+    /// The member's current state, for people.
     #[serde(default)]
     #[schemars(length(max = 1024))]
     pub state: String,
-    /// The arithmetic of the quorum, in words.
+    /// How many members vote and how many are needed for quorum, for people.
     #[serde(default)]
     #[schemars(length(max = 1024))]
     pub quorum: String,
     /// Size of the database that it gets from the others.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub database_size: Option<Quantity>,
-    /// Free room where its data lies.
+    /// Free space on the file system of its data directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub free: Option<Quantity>,
 }
@@ -379,9 +381,9 @@ pub struct MemberEnd {
     /// Identity of the run.
     #[schemars(length(max = 64))]
     pub restore_id: String,
-    /// Whether the member is back as a new one; else its old data is in place.
+    /// True if the member rejoined as a new member; false if its old data is in place.
     pub rejoined: bool,
-    /// In words.
+    /// The outcome, explained for people.
     #[schemars(length(max = 4096))]
     pub message: String,
 }
@@ -394,7 +396,7 @@ pub struct PlanReport {
     pub backup: PlannedBackup,
     /// Size of the snapshot, bytes.
     pub size_bytes: i64,
-    /// Version of the etcd that the backup is of.
+    /// Version of the etcd that was backed up.
     #[schemars(length(max = 64))]
     pub etcd_version: String,
     /// Members of the running cluster, as etcd lists them; without versions.
@@ -408,14 +410,14 @@ pub struct PlanReport {
     pub revision: i64,
     /// When the agent looked.
     pub time: Time,
-    /// What changed since the backup, by resource; empty where it could not be compared, which a finding says.
+    /// What changed since the backup, by resource; empty if it could not be compared, which a finding then says.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 500))]
     pub changes: Vec<ResourceChanges>,
     /// Volumes that need a restore of their own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub persistent_volumes: Option<AffectedVolumes>,
-    /// What speaks against it, or is to be known.
+    /// Blockers and warnings for the plan.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub findings: Vec<Finding>,
@@ -440,10 +442,10 @@ pub struct ListedMember {
 /// Something that speaks against a restore, or is to be known before it is approved.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Finding {
-    /// A name of [`crate::finding::FindingKind`]; one from a newer agent blocks.
+    /// Kind of the blocker or warning. A kind that the operator does not know, from a newer agent, is a blocker.
     #[schemars(length(max = 64))]
     pub kind: String,
-    /// In words, with what to do about it.
+    /// What was found, and what to do about it.
     #[schemars(length(max = 900))]
     pub message: String,
 }
@@ -455,7 +457,7 @@ pub struct OrderReport {
     /// Identity of the restore.
     #[schemars(length(max = 64))]
     pub restore_id: String,
-    /// Absolute revision from which the restored cluster goes on.
+    /// The revision from which the restored cluster continues.
     pub bump_to: i64,
 }
 
@@ -467,25 +469,25 @@ pub struct RestorePlan {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub approval_code: Option<String>,
-    /// Makes the code that of this plan and no other.
+    /// Random value that makes the approval code unique to this plan.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub nonce: Option<String>,
-    /// The backup.
+    /// The backup that would be restored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<PlannedBackup>,
     /// The masters that take part.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 9))]
     pub members: Vec<PlannedMember>,
-    /// The masters that are lost.
+    /// The masters that were declared lost, and do not take part.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 9))]
     pub lost: Vec<PlannedMember>,
     /// The one member that is to be re-initialised, where no backup is restored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member: Option<MemberPlan>,
-    /// What goes back.
+    /// The span of time and revisions whose changes the restore undoes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub data_loss: Option<DataLoss>,
     /// What changed since the backup, by resource.
@@ -495,20 +497,20 @@ pub struct RestorePlan {
     /// Volumes that need a restore of their own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub persistent_volumes: Option<AffectedVolumes>,
-    /// Room needed on each data file system.
+    /// Free space needed on each master's file system for etcd's data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disk_needed: Option<Quantity>,
-    /// How long the API will be away, seconds.
+    /// Estimate of how long the API will be down, seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub estimated_outage_seconds: Option<i64>,
-    /// Absolute revision from which the restored cluster goes on.
+    /// The revision from which the restored cluster continues.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bump_to: Option<i64>,
-    /// What to know before approving: its kind, a colon, and the words.
+    /// What to know before approving, each as `Kind: message`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(max = 1024)))]
     pub warnings: Vec<String>,
-    /// What must be mended before it can be approved: its kind, a colon, and the words.
+    /// What must be fixed before the plan can be approved, each as `Kind: message`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(max = 1024)))]
     pub blockers: Vec<String>,
@@ -525,7 +527,7 @@ impl RestorePlan {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PlannedBackup {
-    /// Its identity in the bucket.
+    /// The backupId: the name of the archive in its location.
     #[schemars(length(max = 64))]
     pub backup_id: String,
     /// Newest revision in it.
@@ -536,7 +538,7 @@ pub struct PlannedBackup {
     /// SHA-256 of the snapshot file.
     #[schemars(length(max = 64))]
     pub sha256: String,
-    /// UID of the kube-system namespace of the cluster it is of.
+    /// UID of the kube-system namespace of the cluster that was backed up.
     #[serde(default)]
     #[schemars(length(max = 64))]
     pub cluster: String,
@@ -544,7 +546,7 @@ pub struct PlannedBackup {
     #[serde(default)]
     #[schemars(length(max = 128))]
     pub content_hash: String,
-    /// Name of the location it lies in.
+    /// Name of the EtcdBackupLocation that holds it.
     #[serde(default)]
     #[schemars(length(max = 253))]
     pub location: String,
@@ -554,12 +556,12 @@ pub struct PlannedBackup {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PlannedMember {
-    /// The node.
+    /// Name of the master's Node.
     pub node_name: NodeName,
     /// Name of its member.
     #[schemars(length(max = 253))]
     pub name: String,
-    /// Its peer URL.
+    /// The URL at which the other members reach its member.
     #[serde(rename = "peerURL")]
     #[schemars(length(max = 512))]
     pub peer_url: String,
@@ -580,7 +582,7 @@ pub struct DataLoss {
     /// Time of the plan.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<Time>,
-    /// Revisions between them.
+    /// Number of revisions between the backup and the plan.
     pub revisions: i64,
 }
 
@@ -602,11 +604,11 @@ pub struct ResourceChanges {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AffectedVolumes {
-    /// Made since the backup.
+    /// PersistentVolumes created since the backup: their objects will be missing after the restore.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 500), inner(length(max = 253)))]
     pub missing_after: Vec<String>,
-    /// Deleted since the backup.
+    /// PersistentVolumes deleted since the backup: their objects will reappear.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 500), inner(length(max = 253)))]
     pub reappear: Vec<String>,
@@ -616,17 +618,17 @@ pub struct AffectedVolumes {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct NodeProgress {
-    /// The node.
+    /// Name of the master's Node.
     pub node_name: NodeName,
-    /// Its step.
+    /// The step of the restore that this master is at.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub step: Option<String>,
-    /// In words.
+    /// Details of that step, for people.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 4096))]
     pub message: Option<String>,
-    /// When.
+    /// When the agent reported this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time: Option<Time>,
 }
@@ -634,15 +636,15 @@ pub struct NodeProgress {
 /// How the other nodes fared.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Workers {
-    /// All of them.
+    /// Number of worker nodes.
     pub total: i32,
-    /// Those whose leases advance again.
+    /// Number of workers whose Node leases are being renewed again.
     pub back: i32,
-    /// Those whose leases do not; the first fifty.
+    /// Workers whose Node leases are not being renewed; the first fifty.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 50))]
     pub silent: Vec<NodeName>,
-    /// The restart of their kubelets, where that was asked for and the operator may do it.
+    /// Progress of restarting the workers' kubelets, if that was requested and the operator may do it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restarts: Option<KubeletRestarts>,
 }
@@ -651,22 +653,22 @@ pub struct Workers {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct KubeletRestarts {
-    /// Workers that are back after it.
+    /// Number of workers that came back after their kubelet was restarted.
     pub restarted: i32,
-    /// The last worker that had its turn, or has it.
+    /// The worker whose kubelet is being restarted, or was last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node_name: Option<NodeName>,
-    /// Since when it has its turn; absent once that is over.
+    /// When that worker's restart began; absent once it is over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start_time: Option<Time>,
-    /// Workers that were passed over because they were not heard of or not Ready; the first fifty.
+    /// Workers that were skipped because they were silent or not Ready; the first fifty.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 50))]
     pub skipped: Vec<NodeName>,
-    /// When nothing more was to be restarted.
+    /// When the restarts ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub completion_time: Option<Time>,
-    /// Why it ended before every worker had its turn.
+    /// Why the restarts ended before every worker was handled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub problem: Option<String>,

@@ -11,6 +11,10 @@ use crate::reference::ObjectName;
 use crate::rehearsal::{RehearsalResult, RehearsalSpec, RehearsalStatus};
 use crate::{Assignment, Condition, Execution, Time};
 
+// The names of release 0.1.0.
+#[doc(hidden)]
+pub use self::{HistoryLimits as History, RetainedBackups as Retained};
+
 /// When etcd is backed up, where to, and how many backups are kept.
 #[derive(CustomResource, KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[kube(
@@ -49,45 +53,46 @@ pub struct EtcdBackupScheduleSpec {
     /// @yearly, @annually.
     #[schemars(length(min = 1, max = 128))]
     pub schedule: String,
-    /// IANA name of the time zone the schedule is meant in.
+    /// IANA name of the schedule's time zone, such as Europe/Berlin.
     #[serde(default = "default_time_zone")]
     #[schemars(length(min = 1, max = 64))]
     pub time_zone: String,
-    /// Starts no runs by itself while true. Running ones finish; the annotation run-now still starts one.
+    /// While true, no scheduled runs start. Running ones finish; the annotation run-now still starts one.
     #[serde(default)]
     pub suspend: bool,
-    /// Takes the first backup at once instead of waiting for the first slot.
+    /// Take the first backup at once instead of waiting for the first scheduled time.
     #[serde(default)]
     pub run_on_create: bool,
-    /// A missed run is caught up, once, within this time, seconds. Without it: half the interval.
+    /// A missed run is still started, once, within this many seconds. Default: half the interval.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 10, max = 31_536_000))]
     pub starting_deadline_seconds: Option<i64>,
-    /// Spreads the runs of several schedules: each is late by a fixed part of this, seconds.
+    /// Spreads the runs of several schedules: each schedule is delayed by its own fixed share of this many seconds.
     #[serde(default)]
     #[schemars(range(min = 0, max = 86400))]
     pub jitter_seconds: i64,
-    /// What to do when a slot comes while the last run goes on.
+    /// What to do when a run is due while the previous one is still running. Forbid: skip the new run. Replace: abort
+    /// the running backup and start the new one.
     #[serde(default)]
     pub concurrency_policy: ConcurrencyPolicy,
-    /// Runs on this many members at once; each makes its own backup.
+    /// Back up this many members at once; each makes its own backup.
     #[serde(default = "default_copies")]
     #[schemars(range(min = 1, max = 9))]
     pub copies: i32,
-    /// Which backups are kept. All others are deleted, also where this is left out: see the default of each rule.
+    /// Which backups are kept. All others are deleted, even if this field is left out: see the default of each rule.
     #[serde(default)]
     pub retention: Retention,
-    /// Lets `retention` judge the archives of earlier schedules of this name as well. Without it those stay for ever:
-    /// for tools that delete a schedule and apply it again.
+    /// Apply `retention` also to the archives of earlier schedules of this name, which otherwise stay for ever. For
+    /// tools that delete a schedule and apply it again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub adopt_archives: bool,
-    /// How many records of failed runs are kept.
+    /// How many EtcdBackups of failed runs are kept.
     #[serde(default)]
-    pub history: History,
-    /// Proves now and then that an API server can serve the newest backup. Needs the chart's agent.restore.enabled.
+    pub history: HistoryLimits,
+    /// Regularly prove that an API server can serve the newest backup. Needs the chart's agent.restore.enabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rehearsal: Option<RehearsalSpec>,
-    /// What each backup looks like.
+    /// Template of the EtcdBackups that the schedule creates.
     pub template: BackupTemplate,
 }
 
@@ -102,10 +107,10 @@ fn default_copies() -> i32 {
 /// What to do when a slot comes while the last run goes on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum ConcurrencyPolicy {
-    /// The slot is left out.
+    /// The new run is skipped.
     #[default]
     Forbid,
-    /// The running backup is given up for the new one.
+    /// The running backup is aborted, and the new one starts.
     Replace,
 }
 
@@ -113,35 +118,35 @@ pub enum ConcurrencyPolicy {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Retention {
-    /// The newest so many.
+    /// Keep this many of the newest backups.
     #[serde(default = "default_keep_last")]
     #[schemars(range(min = 1, max = 10000))]
     pub keep_last: i32,
-    /// The newest of so many hours.
+    /// Keep the newest backup of each hour, for this many hours that have one.
     #[serde(default)]
     #[schemars(range(min = 0, max = 10000))]
     pub keep_hourly: i32,
-    /// The newest of so many days.
+    /// Keep the newest backup of each day, for this many days that have one.
     #[serde(default = "default_keep_daily")]
     #[schemars(range(min = 0, max = 10000))]
     pub keep_daily: i32,
-    /// The newest of so many weeks.
+    /// Keep the newest backup of each week, for this many weeks that have one.
     #[serde(default = "default_keep_weekly")]
     #[schemars(range(min = 0, max = 10000))]
     pub keep_weekly: i32,
-    /// The newest of so many months.
+    /// Keep the newest backup of each month, for this many months that have one.
     #[serde(default = "default_keep_monthly")]
     #[schemars(range(min = 0, max = 10000))]
     pub keep_monthly: i32,
-    /// The newest of so many years.
+    /// Keep the newest backup of each year, for this many years that have one.
     #[serde(default)]
     #[schemars(range(min = 0, max = 10000))]
     pub keep_yearly: i32,
-    /// Nothing older than this, days, whatever the other rules say; never below minimumHealthy.
+    /// Delete backups older than this many days, whatever the other rules say, but always keep minimumHealthy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 36500))]
     pub max_age_days: Option<i32>,
-    /// So many verified backups are never let go.
+    /// Always keep at least this many verified backups.
     #[serde(default = "default_minimum_healthy")]
     #[schemars(range(min = 1, max = 1000))]
     pub minimum_healthy: i32,
@@ -184,8 +189,8 @@ impl Default for Retention {
 
 /// How many records of runs are kept.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct History {
-    /// Records of failed runs. That of a succeeded one lives as long as its archive.
+pub struct HistoryLimits {
+    /// Keep this many EtcdBackups of failed runs. That of a successful run is kept as long as its archive.
     #[serde(default = "default_history_failed")]
     #[schemars(range(min = 0, max = 1000))]
     pub failed: i32,
@@ -195,7 +200,7 @@ fn default_history_failed() -> i32 {
     10
 }
 
-impl Default for History {
+impl Default for HistoryLimits {
     fn default() -> Self {
         Self { failed: default_history_failed() }
     }
@@ -207,17 +212,17 @@ pub struct BackupTemplate {
     /// Labels and annotations of the backups.
     #[serde(default, skip_serializing_if = "TemplateMetadata::is_empty")]
     pub metadata: TemplateMetadata,
-    /// Spec of the backups.
+    /// Spec of each EtcdBackup: its location, verification and limits.
     pub spec: EtcdBackupSpec,
 }
 
 /// Labels and annotations of the backups.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct TemplateMetadata {
-    /// Labels.
+    /// Labels to put on each EtcdBackup.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
-    /// Annotations.
+    /// Annotations to put on each EtcdBackup.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub annotations: BTreeMap<String, String>,
 }
@@ -258,7 +263,7 @@ pub struct EtcdBackupScheduleStatus {
     /// Longest time between runs, seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub interval_seconds: Option<i64>,
-    /// Slot of the newest run.
+    /// Scheduled time of the newest run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_run_time: Option<Time>,
     /// Completion of the newest good backup.
@@ -267,33 +272,34 @@ pub struct EtcdBackupScheduleStatus {
     /// The newest backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_backup_ref: Option<ObjectName>,
-    /// Value of the annotation run-now that was last obeyed, or that says so.
+    /// The last value of the annotation run-now that was acted on, or the value that marks it as done.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub last_run_now: Option<String>,
     /// Runs that failed since the last success.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub consecutive_failures: Option<i32>,
-    /// Slots that passed without a run. Absent while there was none.
+    /// Scheduled times that passed without a run. Absent if there were none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub missed_runs: Option<MissedRuns>,
-    /// Greatest age the last success should have: 1.25 × interval + 900 s. Stays while the expression cannot be read.
+    /// Maximum age that the last success should have: 1.25 × interval + 900 s. Unchanged while spec.schedule is
+    /// invalid.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub objective_seconds: Option<i64>,
-    /// The good backups of this schedule.
+    /// Number, size and age of this schedule's good backups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub retained: Option<Retained>,
-    /// Runs that go on.
+    pub retained: Option<RetainedBackups>,
+    /// The backups of this schedule that are running.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub active: Vec<ObjectName>,
-    /// What is known of rehearsals.
+    /// Times and result of the last rehearsal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rehearsal: Option<RehearsalStatus>,
-    /// The agent asked to rehearse.
+    /// Which master's agent the operator has asked to rehearse.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub assignment: Option<Assignment>,
-    /// What that agent says.
+    /// Progress and result of that task, written by the agent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub execution: Option<Execution<RehearsalResult>>,
 }
@@ -302,23 +308,23 @@ pub struct EtcdBackupScheduleStatus {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MissedRuns {
-    /// How many, since the schedule was made; of one absence at most a hundred are counted.
+    /// How many runs were missed or skipped since the schedule was created; at most 100 are counted per outage.
     pub count: i64,
-    /// When this was last noted.
+    /// When a run was last noted as missed or skipped.
     pub time: Time,
-    /// What was said then.
+    /// The message that was reported then.
     #[schemars(length(max = 1024))]
     pub message: String,
 }
 
 /// The good backups of a schedule.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Retained {
-    /// How many.
+pub struct RetainedBackups {
+    /// Number of good backups.
     pub count: i64,
     /// Bytes they take in the store.
     pub bytes: i64,
-    /// Completion of the oldest.
+    /// When the oldest of them was completed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub oldest: Option<Time>,
 }

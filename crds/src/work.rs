@@ -19,7 +19,7 @@ pub enum Task {
     Pin,
     /// Delete an archive.
     Delete,
-    /// Try out a location.
+    /// Probe a location: check that it can be read and written.
     Probe,
     /// List the manifests of a location.
     Catalog,
@@ -38,12 +38,12 @@ pub enum Task {
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
 pub struct Assignment {
-    /// Node whose agent is to act.
+    /// The master whose agent is to do the task.
     pub node_name: NodeName,
     /// Counts the assignments of this object, from 1.
     #[schemars(range(min = 0))]
     pub attempt: i32,
-    /// What to do.
+    /// The task that the agent is to do.
     pub task: Task,
     /// When it was assigned.
     pub time: Time,
@@ -80,7 +80,7 @@ impl TaskError {
     "message": "attempt never decreases",
 }]))]
 pub struct Execution<R> {
-    /// Node whose agent writes.
+    /// The master whose agent reports.
     pub node_name: NodeName,
     /// The assignment's attempt.
     #[schemars(range(min = 0))]
@@ -99,7 +99,7 @@ pub struct Execution<R> {
     pub bytes_total: Option<i64>,
     /// When the agent began.
     pub start_time: Time,
-    /// When the agent last said so. Judged by how long it was seen unchanged, never against another clock.
+    /// When the agent last reported. Judged by how long this stays unchanged, never against another clock.
     pub heartbeat_time: Time,
     /// Present once the task is over.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -45,10 +45,10 @@ pub enum ReconcileError {
         message: String,
     },
     /// The service account lacks a right.
-    #[error("the operator may not do this: {0}; check its Role")]
+    #[error("the operator is not allowed to do this: {0}; check its Role")]
     Forbidden(String),
     /// A webhook, a policy or a quota keeps it out, or a webhook cannot be asked.
-    #[error("the API server takes no {kind}: {message}")]
+    #[error("the API server does not accept any {kind}: {message}")]
     NotAdmitted {
         /// What was sent.
         kind: &'static str,
@@ -56,7 +56,7 @@ pub enum ReconcileError {
         message: String,
     },
     /// The API server cannot be reached or has errors of its own.
-    #[error("the API server did not answer as it should: {0}")]
+    #[error("unexpected answer from the API server: {0}")]
     Unavailable(String),
     /// The reconcile took too long.
     #[error("the API server did not answer in time")]
@@ -238,7 +238,7 @@ impl ObjectWriter {
         match self.api::<WatchedObject<K>>().patch_status(&name, &params, &patch).await {
             Ok(written) => {
                 if let (Some(uid), Some(upon)) = (object.uid(), object.resource_version()) {
-                    self.freshness.wrote(&uid, &upon, written.resource_version().as_deref());
+                    self.freshness.record_write(&uid, &upon, written.resource_version().as_deref());
                 }
                 self.noted(WriteKind::Status, Ok(WriteOutcome::Applied))
             }

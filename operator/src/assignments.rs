@@ -27,7 +27,7 @@ pub struct RecentAssignments {
 
 impl RecentAssignments {
     /// Notes an assignment that was just written.
-    pub fn wrote(&self, uid: &str, assignment: &Assignment) {
+    pub fn record_write(&self, uid: &str, assignment: &Assignment) {
         self.lock().insert(uid.to_owned(), assignment.clone());
     }
 
@@ -109,7 +109,7 @@ mod tests {
     #[test]
     fn an_assignment_just_written_counts_before_the_cache_shows_it() {
         let recent = RecentAssignments::default();
-        recent.wrote("a", &assignment("m1", 1, 30));
+        recent.record_write("a", &assignment("m1", 1, 30));
         let stale = [backup("a", None), backup("b", None)];
         assert_eq!(recent.node_use(stale.iter(), BTreeMap::new(), Some("b")).busy, BTreeMap::from([("m1".into(), 1)]));
         assert_eq!(recent.node_use(stale.iter(), BTreeMap::new(), Some("b")).busy.len(), 1, "it is remembered");

@@ -72,7 +72,7 @@ impl Controller for BackupController {
         let written = writer.apply_status(backup, &current, &status, WritePrecondition::Version).await?;
         if written == WriteOutcome::Applied {
             if let (Some(uid), Some(assignment)) = (backup.uid(), &status.assignment) {
-                assignments.wrote(&uid, assignment);
+                assignments.record_write(&uid, assignment);
             }
             sink.publish(backup, "Backup", &events);
         }
@@ -80,7 +80,11 @@ impl Controller for BackupController {
             && let Err(error) = writer.annotate_backup(backup, &json!({label::RECORD: mark})).await
         {
             // The backup is no worse for it; the next look tries again.
-            tracing::debug!(backup = backup.name_any(), %error, "not marked as the record of its archive");
+            tracing::debug!(
+                backup = backup.name_any(),
+                %error,
+                "the backup could not be annotated as the record of its archive"
+            );
         }
         Ok(Requeue::after_write(written, requeue_after.map_or(Requeue::OnChange, Requeue::After)))
     }

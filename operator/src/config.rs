@@ -10,7 +10,7 @@ use k8s_openapi::api::core::v1::PodSpec;
 use lifeboat_process::logging::LogArguments;
 use lifeboat_process::version::VERSION;
 
-/// The operator of Lifeboat: makes backups due, assigns them to masters and says what became of them.
+/// The operator of Lifeboat: starts scheduled backups, assigns them to masters and reports their status.
 #[derive(Clone, Debug, Parser)]
 #[command(name = "lifeboat-operator", version = VERSION, about)]
 pub struct OperatorArguments {
@@ -26,8 +26,8 @@ pub struct OperatorArguments {
     /// Address of /metrics, /healthz and /readyz.
     #[arg(long, env = "LIFEBOAT_LISTEN", default_value = "0.0.0.0:8080")]
     listen: SocketAddr,
-    /// Pod that restarts the kubelet of a worker after a restore, as JSON (a PodSpec; the operator says where and what
-    /// to run). Without it people restart them.
+    /// Pod that restarts a worker's kubelet after a restore, as JSON (a PodSpec; the operator sets its node and
+    /// command). Without it, restart the kubelets by hand.
     #[arg(long, env = "LIFEBOAT_WORKER_POD", value_name = "JSON", value_parser = parse_pod)]
     worker_pod: Option<PodSpec>,
     /// Logs.

@@ -194,7 +194,7 @@ fn reconcile_one<C: Controller>(
             Err(malformed) => {
                 let name = malformed.metadata.name.as_deref().unwrap_or_default();
                 tracing::warn!(controller = C::NAME, object = name, error = %malformed,
-                    "object cannot be read; left alone");
+                    "an object cannot be parsed, and is ignored");
                 return Ok(Action::await_change());
             }
         };
@@ -343,7 +343,7 @@ mod tests {
     async fn an_object_whose_newest_status_is_not_yet_cached_waits() {
         let (context, mut writers, stop, controller) = start("stale", &["a"]);
         until(|| reconciled("stale") == ["a"]).await;
-        context.writer.freshness.wrote("a", "1", Some("2"));
+        context.writer.freshness.record_write("a", "1", Some("2"));
         context.stores.report(ChangeNotice::Everything(ResourceKind::Restore));
         tokio::time::sleep(Duration::from_millis(300)).await;
         assert_eq!(reconciled("stale"), ["a"]);

@@ -45,7 +45,7 @@ impl EventSink {
             if let Err(TrySendError::Full((event, _)) | TrySendError::Closed((event, _))) =
                 self.0.try_send((event, object.object_ref(&())))
             {
-                tracing::warn!(reason = event.reason, "event dropped: too many wait to be published");
+                tracing::warn!(reason = event.reason, "event dropped: too many are waiting to be published");
             }
         }
     }

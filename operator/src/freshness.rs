@@ -27,7 +27,7 @@ pub struct CacheFreshness {
 
 impl CacheFreshness {
     /// Notes that a write resting on version `upon` made version `became`.
-    pub fn wrote(&self, uid: &str, upon: &str, became: Option<&str>) {
+    pub fn record_write(&self, uid: &str, upon: &str, became: Option<&str>) {
         if became == Some(upon) {
             return; // The server found nothing to change: no event follows.
         }
@@ -68,7 +68,7 @@ mod tests {
     #[test]
     fn a_cache_that_shows_what_we_wrote_upon_is_stale() {
         let (freshness, now) = (CacheFreshness::default(), Instant::now());
-        freshness.wrote("a", "5", Some("6"));
+        freshness.record_write("a", "5", Some("6"));
         assert!(freshness.is_stale("a", "5", |_| true, now));
         assert!(!freshness.is_stale("a", "6", |_| true, now));
         assert!(!freshness.is_stale("b", "5", |_| true, now));
@@ -77,7 +77,7 @@ mod tests {
     #[test]
     fn a_write_that_changed_nothing_is_not_waited_for() {
         let (freshness, now) = (CacheFreshness::default(), Instant::now());
-        freshness.wrote("a", "5", Some("5"));
+        freshness.record_write("a", "5", Some("5"));
         assert!(!freshness.is_stale("a", "5", |_| true, now));
     }
 

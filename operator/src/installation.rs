@@ -30,7 +30,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Why there may be no Secret.
 #[derive(Debug, thiserror::Error)]
 enum InstallationError {
-    #[error("the system gives no randomness: {0}")]
+    #[error("the system's random number generator failed: {0}")]
     Randomness(String),
     #[error(transparent)]
     Key(#[from] SigningKeyError),
@@ -75,8 +75,10 @@ async fn try_once(secrets: &Api<Secret>, is_new: bool) -> Duration {
         }
         Ok(SecretCreation::Exists) => EVERY,
         Err(error) => {
-            tracing::warn!(%error, "whether there is a Secret {INSTALLATION_SECRET} is not known; without one, new \
-                hosts cannot sign what they write");
+            tracing::warn!(
+                %error,
+                "cannot check or create Secret {INSTALLATION_SECRET}; without it, new masters cannot sign their backups"
+            );
             SOON
         }
     }

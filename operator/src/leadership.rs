@@ -34,7 +34,7 @@ impl LeadershipGate {
     }
 
     /// A gate for what is said because nobody can lead. It closes before anybody could have taken the lease for long.
-    pub fn leaderless() -> Self {
+    pub fn for_leaderless_reports() -> Self {
         Self(watch::channel(Some(Instant::now() + RENEW_INTERVAL)).1)
     }
 
@@ -186,9 +186,9 @@ impl LeaderElection {
         match timeout(CALL_TIMEOUT, self.leases.replace(LEASE_NAME, &PostParams::default(), &lease)).await {
             Ok(Ok(_)) => tracing::info!("lease released"),
             Ok(Err(error)) => {
-                tracing::warn!(error = describe_api_error(&error), "lease not released; it ends by itself")
+                tracing::warn!(error = describe_api_error(&error), "lease not released; it will expire")
             }
-            Err(_elapsed) => tracing::warn!("lease not released in time; it ends by itself"),
+            Err(_elapsed) => tracing::warn!("lease not released in time; it will expire"),
         }
     }
 

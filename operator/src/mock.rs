@@ -21,7 +21,6 @@ pub struct MockApiServer {
 pub struct MockRequest {
     /// Path and query.
     pub uri: String,
-    /// `Content-Type`.
     pub content_type: String,
     body: Value,
     send: SendResponse<Response<Body>>,

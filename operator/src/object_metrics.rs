@@ -42,12 +42,12 @@ pub fn object_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
     gauges.extend(location_gauges(stores));
     gauges.push(GaugeRows {
         name: "member_ready",
-        help: "Whether the etcd member of a node can be backed up (1) or not (0)",
+        help: "Whether the etcd member of a master can be backed up (1) or not (0)",
         rows: member_rows(stores),
     });
     gauges.push(GaugeRows {
         name: "member_certificate_expiry_timestamp_seconds",
-        help: "When the client certificate ends by which the agent of a node reaches etcd",
+        help: "When the client certificate that a master's agent uses for etcd expires",
         rows: certificate_rows(stores),
     });
     gauges.push(GaugeRows {
@@ -80,19 +80,19 @@ fn schedule_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
         ("schedule_interval_seconds", "Longest time between two runs of the schedule", |_, status| {
             status.interval_seconds.map(float)
         }),
-        ("schedule_objective_seconds", "Greatest age that the schedule's last success should have", |_, status| {
+        ("schedule_objective_seconds", "Maximum age that the schedule's last success should have", |_, status| {
             status.objective_seconds.map(float)
         }),
         ("schedule_consecutive_failures", "Runs that failed since the last success", |_, status| {
             status.consecutive_failures.map(f64::from)
         }),
-        ("schedule_missed_runs", "Slots of the schedule that passed without a run", |_, status| {
+        ("schedule_missed_runs", "Scheduled times that passed without a run", |_, status| {
             Some(status.missed_runs.as_ref().map_or(0.0, |missed| float(missed.count)))
         }),
-        ("schedule_last_missed_timestamp_seconds", "When a slot was last noted as missed or left out", |_, status| {
+        ("schedule_last_missed_timestamp_seconds", "When a scheduled run was last missed or skipped", |_, status| {
             status.missed_runs.as_ref().map(|missed| seconds(&missed.time))
         }),
-        ("schedule_ready", "Whether the schedule can be followed (1) or not (0); absent while unknown", |_, status| {
+        ("schedule_ready", "Whether the schedule is Ready (1) or not (0); absent while unknown", |_, status| {
             truth(&status.conditions, ConditionType::Ready)
         }),
         ("schedule_rehearsed", "Whether the last rehearsal succeeded (1) or not (0); absent before it", |_, status| {
@@ -112,7 +112,7 @@ fn schedule_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
         }),
         (
             "schedule_created_timestamp_seconds",
-            "When the schedule was made: its age while it has no success",
+            "When the schedule was created; gives its age while it has no success",
             |schedule, _| schedule.metadata.creation_timestamp.as_ref().map(seconds),
         ),
     ];
@@ -257,7 +257,7 @@ fn location_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
         ),
         (
             "location_writable",
-            "Whether the location takes archives of this cluster (1) or not (0); absent while unknown",
+            "Whether the location accepts archives of this cluster (1) or not (0); absent while unknown",
             |status| truth(&status.conditions, ConditionType::Writable),
         ),
         (
@@ -265,7 +265,7 @@ fn location_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
             "When the last answered probe of the location was asked for",
             |status| status.last_probe_time.as_ref().map(seconds),
         ),
-        ("location_clock_skew_seconds", "The store's clock less that of the agent that asked it", |status| {
+        ("location_clock_skew_seconds", "The store's clock minus the clock of the agent that probed it", |status| {
             status.clock_skew_seconds.map(float)
         }),
         ("location_backups", "Archives of this cluster in the location", |status| {
@@ -279,7 +279,7 @@ fn location_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
         }),
         (
             "location_full_catalog_timestamp_seconds",
-            "When the archives were last compared with the records",
+            "When the archives were last compared with the EtcdBackups",
             |status| status.catalog.as_ref().and_then(|catalog| catalog.full_pass_time.as_ref()).map(seconds),
         ),
     ];

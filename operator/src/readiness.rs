@@ -36,7 +36,7 @@ impl WriteKind {
     const fn words(self) -> &'static str {
         match self {
             Self::Backup => "new objects are refused, so no backup is made",
-            Self::Status => "statuses are refused, so objects show what was true before",
+            Self::Status => "status updates are refused, so objects show outdated status",
             Self::Lease => "the lease is refused, so no operator leads and no backup is made",
         }
     }

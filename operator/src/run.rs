@@ -123,7 +123,7 @@ pub async fn run(config: OperatorConfig) -> Result<(), OperatorError> {
     drain.cancel();
     let drained = async { while controllers.join_next().await.is_some() {} };
     if timeout(DRAIN_TIMEOUT, drained).await.is_err() {
-        tracing::warn!("a reconcile did not end in time and is cut off");
+        tracing::warn!("a reconcile did not finish in time, and was aborted");
         controllers.shutdown().await;
     }
     election.release().await;

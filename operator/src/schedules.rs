@@ -78,12 +78,12 @@ impl Controller for ScheduleController {
 
 /// Says on every schedule that no operator can lead: nobody else would, and people look there.
 pub async fn tell_leaderless(client: &Client, stores: &ObjectCaches, words: &str) {
-    let writer = ObjectWriter::new(client.clone(), &stores.namespace, LeadershipGate::leaderless());
+    let writer = ObjectWriter::new(client.clone(), &stores.namespace, LeadershipGate::for_leaderless_reports());
     for schedule in readable(&stores.schedules).iter().filter_map(|guarded| guarded.0.as_ref().ok()) {
         let current = own_status(schedule);
         let status = show_leaderless(schedule, words, now());
         if let Err(error) = writer.apply_status(schedule, &current, &status, WritePrecondition::Version).await {
-            tracing::debug!(%error, "nor can that be said");
+            tracing::debug!(%error, "the schedule's status could not be updated to say so");
             return;
         }
     }

@@ -26,7 +26,7 @@ pub enum ConnectionError {
         source: KubeconfigError,
     },
     /// There is neither a service account nor a kubeconfig.
-    #[error("no way to the API server: run in a pod with a service account, or set --kubeconfig ({0})")]
+    #[error("cannot find the API server: run in a pod with a service account, or set --kubeconfig ({0})")]
     NoConfig(#[from] InferConfigError),
     /// The client cannot be made.
     #[error("cannot make a client for the API server: {0}")]

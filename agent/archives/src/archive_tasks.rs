@@ -9,7 +9,7 @@ mod delete;
 mod error;
 mod handle;
 mod pin;
-mod remaining;
+mod remaining_archive;
 mod verify;
 
 pub use data::{abort_uploads, is_named, remove_data};
@@ -17,5 +17,5 @@ pub use delete::{ArchiveDeletion, delete_archive, finish_deletion, undo_expiry};
 pub use error::ArchiveTaskError;
 pub use handle::ArchiveHandle;
 pub use pin::{remove_pin, write_pin};
-pub use remaining::check_remaining_archive;
+pub use remaining_archive::check_remaining_archive;
 pub use verify::verify_archive;

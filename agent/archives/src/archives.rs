@@ -59,7 +59,7 @@ pub enum ArchiveCommand {
         #[arg(short, long, value_enum, default_value_t)]
         output: ArchiveOutputFormat,
     },
-    /// Show everything that is known of an archive: its manifest.
+    /// Show the manifest of an archive: its source, size, revision and verification.
     Describe {
         /// Which archive.
         #[command(flatten)]
@@ -68,7 +68,7 @@ pub enum ArchiveCommand {
         #[arg(short, long, value_enum, default_value_t = ArchiveOutputFormat::Yaml)]
         output: ArchiveOutputFormat,
     },
-    /// Read an archive whole and prove it: stored bytes, structure, content.
+    /// Download an archive and verify it: stored bytes, database structure, content.
     Verify {
         /// Which archive.
         #[command(flatten)]
@@ -80,7 +80,7 @@ pub enum ArchiveCommand {
         #[arg(short, long, value_enum, default_value_t)]
         output: ArchiveOutputFormat,
     },
-    /// Read an archive whole, prove it, and leave its snapshot in a file that `etcdutl snapshot restore` reads.
+    /// Download and verify an archive, and write its snapshot to a file for `etcdutl snapshot restore`.
     Fetch {
         /// Which archive.
         #[command(flatten)]
@@ -88,36 +88,36 @@ pub enum ArchiveCommand {
         /// What opens it.
         #[command(flatten)]
         unlock: IdentityArguments,
-        /// The file; never overwritten. `{time}` in its name becomes the time of the backup.
+        /// File to write; it must not exist. `{time}` in its name becomes the time of the backup.
         #[arg(long)]
         file: PathBuf,
         /// Form of the output.
         #[arg(short, long, value_enum, default_value_t)]
         output: ArchiveOutputFormat,
     },
-    /// Delete an archive for good. One that is pinned stays.
+    /// Permanently delete an archive. A pinned archive is not deleted.
     Delete(DeleteArguments),
     /// Keep an archive for ever: nothing deletes it until it is unpinned.
     Pin(PinArguments),
-    /// Let policies have their way with an archive again.
+    /// Remove the pin of an archive, so that retention may delete it again.
     Unpin(UnpinArguments),
-    /// Show what a policy would keep and let go, and why; delete what it lets go with --apply.
+    /// Show which archives a retention policy would keep or delete, and why; --apply deletes them.
     Retention(RetentionArguments),
 }
 
 /// Where archives lie.
 #[derive(Debug, clap::Args)]
 pub struct ArchiveLocationArguments {
-    /// The YAML of an EtcdBackupLocation. Keys come from `credentialsFile` beside the bucket in it (lines
-    /// AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…, or what opens another store), from its Secret in the same file,
-    /// or from the environment, as the store's own tools read it; the CA from `caBundleFile` or its ConfigMap there; a
-    /// directory from `spec.directory.path`.
+    /// Location file: the YAML of an EtcdBackupLocation. The store's keys come from `credentialsFile` beside the bucket
+    /// in it (lines AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…, or the variables of another store), from its
+    /// Secret in the same file, or from the store's usual environment variables. The CA comes from `caBundleFile` or
+    /// its ConfigMap in the same file; a directory from `spec.directory.path`.
     #[arg(long, value_name = "FILE", env = "LIFEBOAT_LOCATION")]
     location: PathBuf,
-    /// Which location, where the file describes several.
+    /// Name of the location, if the file describes several.
     #[arg(long, value_name = "NAME", env = "LIFEBOAT_LOCATION_NAME")]
     name: Option<String>,
-    /// UID of the cluster's kube-system namespace, where the location holds archives of several.
+    /// UID of the cluster's kube-system namespace, if the location holds archives of several clusters.
     #[arg(long, value_name = "UID", env = "LIFEBOAT_CLUSTER")]
     cluster: Option<String>,
     /// Keys of the store.
@@ -147,7 +147,7 @@ impl ArchiveLocationArguments {
 /// One archive.
 #[derive(Debug, clap::Args)]
 pub struct ArchiveSelector {
-    /// Its backupId, the name of its EtcdBackup, or `latest`.
+    /// The backup: its backupId, the name of its EtcdBackup, or `latest`.
     backup: String,
     /// Where.
     #[command(flatten)]
@@ -157,8 +157,8 @@ pub struct ArchiveSelector {
 /// What opens an archive that is encrypted.
 #[derive(Debug, clap::Args)]
 pub struct IdentityArguments {
-    /// age identity of one of the archive's recipients, as age-keygen writes it: lines AGE-SECRET-KEY-…, comments. Only
-    /// for an archive that is encrypted.
+    /// File with the age identity (private key) of one of the archive's recipients, as age-keygen writes it. Needed
+    /// only for an encrypted archive.
     #[arg(long, value_name = "FILE", env = "LIFEBOAT_IDENTITY")]
     identity: Option<PathBuf>,
 }
@@ -189,8 +189,8 @@ pub enum ArchiveError {
     Store(#[from] StoreError),
     /// Several clusters share the prefix.
     #[error(
-        "{place} holds archives of several clusters: pass --cluster with one of {clusters}; where these are no UIDs \
-         of clusters, the prefix or subPath of the location is wrong"
+        "{place} holds archives of several clusters: pass --cluster with one of {clusters}; if these are not cluster \
+         UIDs, the prefix or subPath of the location is wrong"
     )]
     SeveralClusters {
         /// The store.
@@ -199,7 +199,7 @@ pub enum ArchiveError {
         clusters: String,
     },
     /// Nothing of that cluster.
-    #[error("{place} holds nothing of a cluster {wanted}; there is: {known}")]
+    #[error("{place} holds no archives of cluster {wanted}; it has: {known}")]
     NoSuchCluster {
         /// The store.
         place: String,
@@ -208,8 +208,8 @@ pub enum ArchiveError {
     },
     /// They lie deeper.
     #[error(
-        "{place} holds no archives itself, but below {folder}/ there are archives of a cluster: put that behind the \
-         prefix (bucket or container) or subPath (directory) of the location"
+        "{place} holds no archives itself, but {folder}/ below it does: append that to the location's prefix (bucket \
+         or container) or subPath (directory)"
     )]
     Below {
         /// The store.
@@ -218,8 +218,8 @@ pub enum ArchiveError {
     },
     /// It is a part of a cluster's own folder.
     #[error(
-        "{place} lies within the archives of one cluster: the prefix (bucket or container) or subPath (directory) of \
-         the location goes too far; it ends before the UID of the cluster"
+        "{place} is inside the archives of one cluster: shorten the location's prefix (bucket or container) or \
+         subPath (directory) so that it ends before the cluster's UID"
     )]
     Within {
         /// The store.
@@ -239,15 +239,15 @@ pub enum ArchiveError {
     Keys(#[from] HostKeysError),
     /// A manifest was altered: neither it nor its archive is to be believed.
     #[error(
-        "the signature of backup {0} is INVALID: its manifest was altered after it was written. Look at who writes \
-         there, and use another backup"
+        "the signature of backup {0} is INVALID: its manifest was altered after it was written. Check who has write \
+         access to the location, and use another backup"
     )]
     Altered(BackupId),
     /// A manifest cannot be read.
     #[error(transparent)]
     Manifest(#[from] ManifestError),
     /// What was asked for was found beside others that cannot be read.
-    #[error("that one is sound, but it may not be the newest: {0}")]
+    #[error("that backup is sound, but it may not be the newest, because others could not be read: {0}")]
     LeftOut(String),
     /// The archive could not be read, or is corrupt.
     #[error(transparent)]

@@ -24,7 +24,7 @@ use jiff::Timestamp;
 use lifeboat_crds::backup::{ArchiveFacts, EtcdBackupSpec, VerificationLevel};
 use lifeboat_crds::location::{AccessMode, EtcdBackupLocationSpec};
 use lifeboat_crds::manifest::{Manifest, ManifestObject};
-use lifeboat_crds::member::{Agreement, Divergence};
+use lifeboat_crds::member::{MemberAgreement, MemberDivergence};
 use lifeboat_crds::rehearsal::RehearsalPreparation;
 use lifeboat_crds::{BackupId, NodeName, Time};
 use lifeboat_etcd::client::{EtcdEndpoint, MemberClient};
@@ -36,7 +36,7 @@ use lifeboat_master::host::fingerprint::read_fingerprints;
 use lifeboat_master::host::identity::HostId;
 use lifeboat_master::host::last_comparison::{ComparisonFinding, LastComparison};
 use lifeboat_master::node::disused::disused_etcd_message;
-use lifeboat_snapshot::{Content, HashKv, HashKvError, Level};
+use lifeboat_snapshot::{CheckDepth, Content, HashKv, HashKvError};
 use lifeboat_storage::{ObjectKey, ObjectStore};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
@@ -148,7 +148,10 @@ impl BackupRunner {
             // A follower that is far behind gets a database from its leader: for a moment another one lies behind the
             // path than etcd sends.
             Err(BackupError::UnsoundFile(error)) => {
-                tracing::warn!(%error, "what was read from etcd's file is not sound: now etcd sends all of it");
+                tracing::warn!(
+                    %error,
+                    "the data read from etcd's database file is not sound; streaming the snapshot from etcd instead"
+                );
                 self.write(order, shelf, recipients, progress, bounds, SnapshotOrigin::Stream).await?
             }
             written => written?,
@@ -323,11 +326,11 @@ impl BackupRunner {
             Ok(BackupProof { level: VerificationLevel::Members, content: _, shortfall: _, agreeing }) => {
                 let read = member_name(&source.status, source.name.as_deref());
                 let members = std::iter::once(read).chain(agreeing.iter().cloned()).collect();
-                ComparisonFinding::Agreement(Agreement { revision, members, time })
+                ComparisonFinding::Agreement(MemberAgreement { revision, members, time })
             }
             Err(BackupError::Diverged { diverged: DivergedMembers { revision, members }, words: _ }) => {
                 let members = members.iter().map(|(name, hash)| format!("{name} ({hash:08x})")).collect();
-                ComparisonFinding::Divergence(Divergence { revision: *revision, members, time })
+                ComparisonFinding::Divergence(MemberDivergence { revision: *revision, members, time })
             }
             Ok(_) | Err(_) => return,
         };
@@ -336,7 +339,10 @@ impl BackupRunner {
         // The disk is etcd's own: nobody waits for it.
         tokio::task::spawn_blocking(move || {
             if let Err(error) = comparison.keep() {
-                tracing::warn!(%error, "the comparison of members was not saved; a restart of this agent loses it");
+                tracing::warn!(
+                    %error,
+                    "the result of comparing the members could not be saved, and is lost if this agent restarts"
+                );
             }
         });
     }
@@ -363,13 +369,14 @@ impl BackupRunner {
     /// This node's member, as its files and the member itself describe it.
     async fn find_source(&self) -> Result<BackupSourceConnection, BackupError> {
         let options = self.host.clone();
-        let view = on_thread("reading this host's files", move || read_host(&options)).await?;
+        let view = on_thread("reading this master's files", move || read_host(&options)).await?;
         let HostView { discovery, endpoint, not_after: _ } = view;
         let Some(endpoint) = endpoint else { return Err(BackupError::NoMember(discovery.problems.join("; "))) };
         let client = MemberClient::connect(&endpoint).await?;
         let status = fetch_member(&client).await?;
         if status.is_learner {
-            let words = "its member is a learner, which does not tell who the members are: wait until it votes";
+            let words =
+                "this master's member is a learner, which cannot list the members: wait until it is a voting member";
             return Err(BackupError::NoMember(words.to_owned()));
         }
         if let Some(words) = disused_etcd_message(&client, &discovery).await {
@@ -428,10 +435,10 @@ fn snapshot_request(spec: &EtcdBackupSpec) -> SnapshotRequest {
     }
 }
 
-fn snapshot_level(level: VerificationLevel) -> Level {
+fn snapshot_level(level: VerificationLevel) -> CheckDepth {
     match level {
-        VerificationLevel::Checksum => Level::Checksum,
-        VerificationLevel::Content | VerificationLevel::Members => Level::Content,
+        VerificationLevel::Checksum => CheckDepth::Checksum,
+        VerificationLevel::Content | VerificationLevel::Members => CheckDepth::Content,
     }
 }
 

@@ -54,7 +54,7 @@ pub enum CatalogError {
         words: String,
     },
     /// It took too long.
-    #[error("the listing was not over within {} minutes", PASS_LIMIT.as_secs() / 60)]
+    #[error("the listing did not finish within {} minutes", PASS_LIMIT.as_secs() / 60)]
     Late,
 }
 
@@ -72,7 +72,7 @@ impl CatalogError {
 
 /// Who lists.
 #[derive(Clone)]
-pub struct Cataloger {
+pub struct LocationLister {
     /// Opens locations.
     pub opener: LocationOpener,
     /// Reads and makes records.
@@ -90,7 +90,7 @@ pub struct Cataloger {
     pub keyring: Arc<Keyring>,
 }
 
-impl Cataloger {
+impl LocationLister {
     /// Lists a location; `asked` is the time of the assignment, of the operator's clock, and `now` of this host's.
     /// Everything that goes wrong is in the result.
     pub async fn list(
@@ -145,7 +145,10 @@ impl Cataloger {
         let is_conditional = is_conditional(location);
         let sweeper = RemnantSweeper { store, cluster, known, asked, is_conditional, running, cancel };
         if tokio::time::timeout(SWEEP_LIMIT, sweeper.sweep(remnants)).await.is_err() {
-            tracing::warn!(location = location.name_any(), "not everything was cleared away in time");
+            tracing::warn!(
+                location = location.name_any(),
+                "the cleanup of leftovers in the location did not finish in time"
+            );
         }
     }
 }

@@ -65,11 +65,11 @@ impl Keyring {
     fn read(state_dir: &Path, keys_of: impl FnOnce(FoundKeys) -> HostKeys) -> Self {
         let directory = KeyDirectory::below(state_dir);
         let found = directory.read().unwrap_or_else(|error| {
-            tracing::warn!(%error, "the keys of this host are not known");
+            tracing::warn!(%error, "this master's signing keys could not be read");
             FoundKeys::default()
         });
         for words in &found.remarks {
-            tracing::warn!(words, "a key of this host cannot be used");
+            tracing::warn!(words, "a key on this master cannot be used");
         }
         Self { secrets: None, directory, keys: Mutex::new(keys_of(found)), wants_control_plane_files: Mutex::default() }
     }
@@ -106,7 +106,7 @@ impl Keyring {
                     let signer = self.lock().signer.as_ref().map(|key| key.public().id().to_string());
                     tracing::warn!(
                         signer,
-                        "there is no Secret {INSTALLATION_SECRET}; the operator makes it when it leads"
+                        "there is no Secret {INSTALLATION_SECRET}; the operator creates it once it holds its lease"
                     );
                 }
                 SigningKeyLookup::Missing => {}
@@ -144,8 +144,12 @@ impl Keyring {
         let (directory, kept) = (self.directory.clone(), key.clone());
         match tokio::task::spawn_blocking(move || directory.keep(&kept)).await {
             Ok(Ok(())) => tracing::info!(key = %id, "manifests are signed with this installation's key"),
-            Ok(Err(error)) => tracing::warn!(key = %id, %error, "the key signs, but is not kept on this host"),
-            Err(error) => tracing::warn!(key = %id, %error, "the key signs, but is not kept on this host"),
+            Ok(Err(error)) => {
+                tracing::warn!(key = %id, %error, "the signing key is in use, but could not be saved on this master")
+            }
+            Err(error) => {
+                tracing::warn!(key = %id, %error, "the signing key is in use, but could not be saved on this master")
+            }
         }
         let mut keys = self.lock();
         keys.known.insert(key.public());

@@ -25,8 +25,8 @@ use lifeboat_crds::reference::{KeySelector, ObjectName};
 use lifeboat_crds::{EtcdBackup, EtcdBackupLocation, EtcdMember, NodeName, Reason, layout};
 use lifeboat_process::api_error::describe_api_error;
 use lifeboat_storage::{
-    Credentials, DIRECTORY_RESERVE_PERCENT, DirectoryStore, ErrorClass, ObjectLock, ObjectLockMode, ObjectStore,
-    S3Config, ServerSideEncryption, StoreError,
+    DIRECTORY_RESERVE_PERCENT, DirectoryStore, ErrorClass, ObjectLock, ObjectLockMode, ObjectStore, S3Config,
+    S3Credentials, ServerSideEncryption, StoreError,
 };
 
 use self::bucket::{BucketKeys, LocationBucket};
@@ -57,8 +57,8 @@ pub enum LocationError {
     /// The file system is not mounted here (yet), or it is another.
     #[error(
         "{me} does not see the directory that {other} saw in this location: is its file system mounted there? \
-         Nothing was read or written. Where it was emptied on purpose, delete the EtcdBackupLocation and make it \
-         again"
+         Nothing was read or written. If the directory was emptied on purpose, delete the EtcdBackupLocation and \
+         create it again"
     )]
     AnotherDirectory {
         /// This master.
@@ -67,7 +67,9 @@ pub enum LocationError {
         other: NodeName,
     },
     /// The location is described in a way this version does not understand.
-    #[error("none of s3, azure, gcs and directory is set: this agent is older than the location's kind, upgrade it")]
+    #[error(
+        "none of s3, azure, gcs and directory is set: this agent is older than the EtcdBackupLocation CRD, upgrade it"
+    )]
     NotUnderstood,
     /// The API server did not give what was asked.
     #[error("{what} cannot be read from the API server: {words}")]
@@ -315,7 +317,11 @@ async fn bounded<T>(what: String, question: impl Future<Output = kube::Result<T>
 }
 
 /// The configuration of a client for a bucket.
-pub fn s3_config(location: &S3Location, credentials: Option<Credentials>, ca_bundle_pem: Option<Vec<u8>>) -> S3Config {
+pub fn s3_config(
+    location: &S3Location,
+    credentials: Option<S3Credentials>,
+    ca_bundle_pem: Option<Vec<u8>>,
+) -> S3Config {
     let S3Location {
         bucket,
         prefix,

@@ -42,8 +42,8 @@ pub enum ManifestError {
     },
     /// Somebody put another backup's manifest there.
     #[error(
-        "the manifest of backup {expected} in the store says that it is of {found}: check who has write access to \
-         the location"
+        "the manifest of backup {expected} in the store says that it belongs to backup {found}: check who has write \
+         access to the location"
     )]
     Foreign {
         /// Whose place it is.
@@ -53,8 +53,8 @@ pub enum ManifestError {
     },
     /// Somebody put another cluster's manifest there.
     #[error(
-        "the manifest of backup {backup} in the store is of cluster {found}, not of this one: check who has write \
-         access to the location"
+        "the manifest of backup {backup} in the store belongs to cluster {found}, not to this one: check who has \
+         write access to the location"
     )]
     OtherCluster {
         /// Whose place it is.
@@ -64,8 +64,8 @@ pub enum ManifestError {
     },
     /// It is not what was signed.
     #[error(
-        "the signature of {uri} does not fit: the manifest was altered after it was written. Look at who writes \
-         there, and do not rely on this backup"
+        "the signature of {uri} does not match: the manifest was altered after it was written. Check who has write \
+         access to the location, and do not rely on this backup"
     )]
     Altered { uri: String },
 }

@@ -23,7 +23,7 @@ pub enum PartialFileError {
     #[error("{}", exists_words(.0))]
     Exists(PathBuf),
     /// Somebody else is writing it.
-    #[error("{path} is being written by another lifeboat: wait for it", path = .0.display())]
+    #[error("{path} is being written by another lifeboat process: wait for it", path = .0.display())]
     Busy(PathBuf),
     /// It cannot be written.
     #[error("{path} cannot be written: {source}", path = .path.display())]
@@ -37,8 +37,8 @@ pub enum PartialFileError {
     Place(#[from] FileWriteError),
     /// It is whole, and only its name could not be given to it.
     #[error(
-        "{target} is whole but for its name ({why}): it lies in {path}. Rename it by hand, before the next try takes \
-         it away",
+        "the snapshot is complete, but could not be renamed to {target} ({why}): it is in {path}. Rename it by hand, \
+         or the next run removes it",
         target = .target.display(),
         path = .path.display()
     )]
@@ -167,7 +167,7 @@ impl PartialFile {
         self.settle()?;
         let why = match crashsafe::place_new(&self.path, &self.target) {
             Ok(true) => return Ok(()),
-            Ok(false) => "a file of that name is there meanwhile".to_owned(),
+            Ok(false) => "a file of that name was created in the meantime".to_owned(),
             // It has its name, which may not last through a power cut.
             Err(error) if is_at(&self.file, &self.target).unwrap_or(false) => return Err(error.into()),
             Err(error) => error.to_string(),
@@ -319,7 +319,7 @@ mod tests {
         assert!(!partial_path(&target).exists());
         std::fs::remove_file(&target).unwrap();
         let words = whole().place_or_keep().unwrap_err().to_string();
-        assert!(words.contains(&format!("it lies in {}", partial_path(&target).display())), "{words}");
+        assert!(words.contains(&format!("it is in {}", partial_path(&target).display())), "{words}");
         assert_eq!(std::fs::read(partial_path(&target)).unwrap(), b"whole");
         assert_eq!(std::fs::read(&target).unwrap(), b"another");
     }

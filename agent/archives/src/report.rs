@@ -30,7 +30,7 @@ pub enum ReportOutcome {
 
 /// Why it is not known whether something was written.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the API server did not take a status: {0}")]
+#[error("the API server did not accept a status update: {0}")]
 pub struct ReportError(String);
 
 /// Writes for one node.

@@ -22,16 +22,11 @@ pub enum EtcdError {
     Credentials {
         /// The file.
         path: PathBuf,
-        /// Why.
         words: String,
     },
     /// The URL is not one to connect to.
-    #[error("{url:?} is no URL of etcd ({words}): write it as https://127.0.0.1:2379")]
-    BadUrl {
-        url: String,
-        /// Why.
-        words: String,
-    },
+    #[error("{url:?} is not a valid etcd URL ({words}): write it as https://127.0.0.1:2379")]
+    BadUrl { url: String, words: String },
     /// Nobody listens there, or the connection broke before there was an answer.
     #[error("etcd at {url} cannot be reached ({words}): is the etcd pod running? see `crictl ps -a | grep etcd`")]
     Unreachable {
@@ -41,8 +36,8 @@ pub enum EtcdError {
     },
     /// It took the connection and closed it without a word.
     #[error(
-        "etcd at {url} closed the connection without an answer ({words}): it does so when it wants https or another \
-         client certificate, and while it stops; look at the log of the etcd pod"
+        "etcd at {url} closed the connection without an answer ({words}): it does that when it expects https or \
+         another client certificate, and while it shuts down; check the log of the etcd pod"
     )]
     Closed {
         url: String,
@@ -103,7 +98,7 @@ pub enum EtcdError {
     /// The whole transfer takes too long; a slow reader makes etcd's file grow.
     #[error(
         "reading the snapshot from etcd at {url} was stopped after {} s with {received} of {total} bytes: raise \
-         limits.transferSeconds or limits.bytesPerSecond, or look at what slows this node down",
+         limits.transferSeconds or limits.bytesPerSecond, or find out why this master is slow",
         .limit.as_secs()
     )]
     TooSlow {
@@ -132,7 +127,6 @@ pub enum EtcdError {
         url: String,
         /// What had come until then.
         received: u64,
-        /// Why.
         words: String,
     },
 }
@@ -245,15 +239,16 @@ fn denied_words(url: &str, words: &str, users: &[EtcdUser]) -> String {
     let refused = format!("etcd at {url} has authentication on and refused ({words})");
     let Some(EtcdUser { certificate: _, name }) = users.iter().find(|user| !user.name.is_empty()) else {
         return format!(
-            "{refused}: it knows its users by client certificates, and none was shown. Have it serve https with \
+            "{refused}: it identifies users by client certificates, and none was presented. Have it serve https with \
              --client-cert-auth, or run `etcdctl auth disable`"
         );
     };
     let all: Vec<String> =
         users.iter().map(|user| format!("user {:?} ({})", user.name, user.certificate.display())).collect();
     format!(
-        "{refused}. By its certificates this master is {}. A snapshot is given to the role root alone: `etcdctl \
-         user add {name} --no-password` where there is no such user yet, then `etcdctl user grant-role {name} root`",
+        "{refused}. This master's certificates identify it as {}. Only the role root may take a snapshot: run \
+         `etcdctl user add {name} --no-password` if the user does not exist yet, then `etcdctl user grant-role \
+         {name} root`",
         all.join(", "),
     )
 }

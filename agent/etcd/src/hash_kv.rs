@@ -35,7 +35,7 @@ pub enum MemberHashError {
     #[error("it has compacted its history beyond revision {0}")]
     Compacted(i64),
     /// The revision is not there yet.
-    #[error("it has not come to revision {0} yet")]
+    #[error("it has not reached revision {0} yet")]
     Behind(i64),
     /// Another member answered: a load balancer, or a list of members that changed.
     #[error("another member, {0}, answers at its client URL")]

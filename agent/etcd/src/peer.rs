@@ -56,7 +56,7 @@ async fn ask(url: &str, tls: Option<&TlsFiles>) -> Result<EtcdClusterId, AnyErro
             let connector = TlsConnector::from(Arc::new(client_config(files)?));
             read_cluster(connector.connect(ServerName::try_from(host)?, stream).await?, &uri).await
         }
-        (Some("https"), None) => Err("no certificates are known to ask it with".into()),
+        (Some("https"), None) => Err("there is no client certificate to connect to it with".into()),
         _ => read_cluster(stream, &uri).await,
     }
 }
@@ -74,7 +74,7 @@ where
         // Perhaps because the answer was its last.
         _ended = connection => answer.await?,
     };
-    let id = answer.headers().get(CLUSTER_ID).ok_or("it is no etcd")?.to_str()?.to_owned();
+    let id = answer.headers().get(CLUSTER_ID).ok_or("it is not an etcd server")?.to_str()?.to_owned();
     Ok(EtcdClusterId::try_from(id)?)
 }
 

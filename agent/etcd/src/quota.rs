@@ -39,12 +39,12 @@ impl ReclaimedSpace {
         let Self { corrupt, nospace, is_defragmented, is_full } = self;
         let alarms = match (corrupt, nospace) {
             (0, 0) => "no alarm is raised",
-            (0, _) => "the alarm NOSPACE of the snapshot was taken back",
-            (_, 0) => "the alarm CORRUPT of the snapshot was taken back",
-            (_, _) => "the alarms CORRUPT and NOSPACE of the snapshot were taken back",
+            (0, _) => "the alarm NOSPACE of the snapshot was cleared",
+            (_, 0) => "the alarm CORRUPT of the snapshot was cleared",
+            (_, _) => "the alarms CORRUPT and NOSPACE of the snapshot were cleared",
         };
-        let how = if is_defragmented { "; the database was near its quota and is defragmented" } else { "" };
-        let full = if is_full { ", but what is in use fills it: raise --quota-backend-bytes" } else { "" };
+        let how = if is_defragmented { "; the database was near its quota and was defragmented" } else { "" };
+        let full = if is_full { ", but the data in use still fills it: raise --quota-backend-bytes" } else { "" };
         format!("{alarms}{how}{full}")
     }
 }

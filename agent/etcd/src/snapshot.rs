@@ -107,7 +107,7 @@ impl SnapshotStream {
         };
         let first = match stream.receive().await {
             Ok(Some(message)) => message,
-            Ok(None) => return Err(stream.broken("the server ended it before the first byte".into())),
+            Ok(None) => return Err(stream.broken("etcd closed the stream before the first byte".into())),
             // Nothing has come yet, so what the server says is an answer to the call and not a stream cut short.
             Err(SnapshotInterruption::Failed(error)) => return Err(EtcdError::from_client(&stream.url, &error)),
             Err(interruption) => return Err(stream.explain(interruption)),
@@ -215,7 +215,9 @@ impl SnapshotStream {
             SnapshotInterruption::Unreadable(error) => {
                 self.broken(format!("its database file cannot be read: {error}"))
             }
-            SnapshotInterruption::LetGo => self.broken("the server ended it while its database file was read".into()),
+            SnapshotInterruption::LetGo => {
+                self.broken("etcd closed the stream while its database file was being read".into())
+            }
         }
     }
 

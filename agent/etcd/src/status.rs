@@ -17,7 +17,6 @@ pub struct Member {
     pub peer_urls: Vec<String>,
     /// Its client URLs; empty until it started once.
     pub client_urls: Vec<String>,
-    /// Whether it is a learner.
     pub is_learner: bool,
 }
 
@@ -63,7 +62,6 @@ pub struct MemberStatus {
     pub member_id: EtcdMemberId,
     /// The leader it sees.
     pub leader_id: Option<EtcdMemberId>,
-    /// Whether it is a learner.
     pub is_learner: bool,
     /// Its newest revision.
     pub revision: i64,

@@ -215,8 +215,9 @@ pub fn directories_of(root: &HostRoot, found: &EtcdDiscovery) -> Result<EtcdDire
         let all = found.problems.iter().chain(&found.restore_problems).chain(&found.remarks);
         let words: Vec<&str> = all.map(String::as_str).collect();
         return Err(NodeError::Refused(format!(
-            "etcd's data volume, name and peer URLs are not all known on this host: {}; where manifests were moved \
-             out of the kubelet's sight, say where with --manifest-dir; see `lifeboat etcd validate`",
+            "etcd's data volume, name and peer URLs could not all be found on this master: {}. If the manifests were \
+             moved out of the kubelet's directory, give their directory with --manifest-dir; see `lifeboat etcd \
+             validate`",
             words.join("; ")
         )));
     };

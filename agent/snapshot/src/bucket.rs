@@ -45,13 +45,13 @@ impl LeafReader for BucketList {
             SnapshotError::Entry { bucket, what: what.to_owned() }
         };
         if entry.flags != BUCKET_FLAG {
-            return Err(damaged("it is no bucket, though the root names it as one"));
+            return Err(damaged("the root lists it as a bucket, but it is not one"));
         }
         let number = |at| crate::page::u64_at(entry.value, at).ok_or_else(|| damaged("its header is cut off"));
         let (root, sequence) = (number(0)?, number(8)?);
         let inline = entry.value.get(16..).unwrap_or_default();
         if root != 0 && !inline.is_empty() {
-            return Err(damaged("it has a page and is inline as well"));
+            return Err(damaged("it is both inline and stored in a page"));
         }
         self.buckets.push(BucketEntry { name: entry.key.to_vec(), root, sequence, inline: inline.to_vec() });
         Ok(())
@@ -163,7 +163,7 @@ impl BucketReader<'_> {
     }
 
     fn meta(&mut self, key: &[u8], value: &[u8]) -> Result<(), &'static str> {
-        let number = || value.try_into().map(u64::from_be_bytes).map_err(|_| "a number is not of 8 bytes");
+        let number = || value.try_into().map(u64::from_be_bytes).map_err(|_| "a number is not 8 bytes long");
         let revision = || main_revision(value).ok_or("a compact revision is cut off");
         match key {
             b"consistent_index" => self.facts.consistent_index = number()?,
@@ -185,7 +185,8 @@ fn conf_state(value: &[u8]) -> Result<ConfState, &'static str> {
         voters: Option<Vec<u64>>,
         learners: Option<Vec<u64>>,
     }
-    let written: WrittenVoters = serde_json::from_slice(value).map_err(|_| "who votes is not readable")?;
+    let written: WrittenVoters =
+        serde_json::from_slice(value).map_err(|_| "the list of voting members is not readable")?;
     let WrittenVoters { voters, learners } = written;
     Ok(ConfState { voters: voters.unwrap_or_default(), learners: learners.unwrap_or_default() })
 }

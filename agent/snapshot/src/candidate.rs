@@ -199,7 +199,9 @@ fn read_branch(header: PageHeader, bytes: &[u8]) -> PageNode {
     let mut keys = KeysHash::default();
     for entry in branch_entries(bytes, header.count) {
         let Some((key, page)) = entry else { return DAMAGED_ELEMENT };
-        let Ok(page) = u32::try_from(page) else { return PageNode::Broken { what: "it names a page that cannot be" } };
+        let Ok(page) = u32::try_from(page) else {
+            return PageNode::Broken { what: "it refers to an impossible page number" };
+        };
         keys.push(key);
         children.push(page);
     }

@@ -4,22 +4,22 @@
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
     /// Shorter than the smallest database etcd writes.
-    #[error("the stream ended after {size} bytes: that is no etcd snapshot")]
+    #[error("the stream ended after {size} bytes: too short for an etcd snapshot")]
     TooShort {
         /// Bytes seen.
         size: u64,
     },
     /// The length is that of a copied database file.
     #[error(
-        "the SHA-256 that ends a snapshot is missing behind {size} bytes, as in a copy of member/snap/db: `lifeboat \
-         etcd restore --file FILE --skip-hash-check` proves and restores such a copy"
+        "the file has {size} bytes and lacks the SHA-256 that ends a snapshot, like a copy of member/snap/db: \
+         `lifeboat etcd restore --file FILE --skip-hash-check` verifies and restores such a copy"
     )]
     NoTrailer {
         /// Bytes seen.
         size: u64,
     },
     /// The length is neither that of a snapshot nor of a database.
-    #[error("{size} bytes is no length of an etcd snapshot (a multiple of 512, and 32): it was cut off")]
+    #[error("{size} bytes is not a possible size for an etcd snapshot (a multiple of 512, plus 32): it was cut off")]
     CutOff {
         /// Bytes seen.
         size: u64,

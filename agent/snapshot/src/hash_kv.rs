@@ -10,7 +10,7 @@
 //! the user key, crc32c of key and value, length. crc32c of a concatenation follows from crcs and lengths, so no byte
 //! of the snapshot is needed again, for any pair of R and C, whatever the members answer with — also for a C that a
 //! member reached only after the snapshot, as compaction drops nothing that Keep(R) holds. The index goes to a
-//! [`Scratch`] that the caller bounds, in memory or in a file. To compute, the index is read from the newest entry
+//! [`HashKvScratch`] that the caller bounds, in memory or in a file. To compute, it is read from the newest entry
 //! back; the set of user keys seen is split so that it keeps within [`SEEN_BYTES`], and one bit an entry says what is
 //! kept.
 //!
@@ -23,15 +23,15 @@ mod scratch;
 
 pub use compute::{HashKv, SEEN_BYTES};
 pub(crate) use index::{EntryIndex, EntryRuns};
-pub use scratch::{MemoryScratch, Scratch};
+pub use scratch::{HashKvScratch, MemoryScratch};
 
 /// Why a hash cannot be computed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HashKvError {
     /// The snapshot no longer holds what the asked pair covers.
     #[error(
-        "the snapshot was compacted at revision {floor}: it cannot tell what a member with compact revision \
-         {compact_revision} hashes"
+        "the snapshot was compacted at revision {floor}, so its hash cannot be compared with that of a member \
+         compacted at revision {compact_revision}"
     )]
     Compacted {
         /// Revision up to which the snapshot's compaction was begun.
@@ -59,7 +59,7 @@ pub enum HashKvError {
     ///
     /// Then a server hashes whatever lies below its compaction (`len(keep) > 0` in mvcc/hash.go): the answer depends on
     /// how far the compaction has come and on whether it comes from the cache, and servers that agree may differ.
-    #[error("no key is alive at revision {revision}: servers answer by the progress of their compaction")]
+    #[error("no key exists at revision {revision}, so the members' hashes depend on how far each has compacted")]
     NothingAlive {
         /// The revision asked for.
         revision: i64,

@@ -24,10 +24,14 @@ mod walk;
 pub use content_hash::ContentHash;
 pub use error::SnapshotError;
 pub use facts::{AlarmKind, ConfState, Content, Database, Facts, RaisedAlarm, SnapshotMember};
-pub use hash_kv::{HashKv, HashKvError, MemoryScratch, SEEN_BYTES, Scratch};
+pub use hash_kv::{HashKv, HashKvError, HashKvScratch, MemoryScratch, SEEN_BYTES};
 pub use keys::{
     KeyVersion, KeysError, StoredEntry, StoredVersion, read_versions, visit_entries, visit_keys, visit_versions,
 };
 pub use page::{DatabaseExtent, become_snapshot, newest_transaction};
-pub use verifier::{DatabaseVerifier, Level, Options, Verifier, verify_reader};
+pub use verifier::{CheckDepth, DatabaseVerifier, Options, Verifier, verify_reader};
 pub use wal_head::{WAL_HEAD_BYTES, WalHead, parse_wal_head};
+
+// The names of release 0.1.0.
+#[doc(hidden)]
+pub use self::{CheckDepth as Level, HashKvScratch as Scratch};

@@ -130,16 +130,19 @@ impl MetaPage {
         let Some(first) = Self::parse(head) else {
             let second = |bits: u32| head.get(1 << bits..).and_then(Self::parse);
             return match (10..=16).find_map(second) {
-                Some(_) => damaged(0, "it is no valid meta page, though the other one is"),
+                Some(_) => damaged(0, "it is not a valid meta page, though the other one is"),
                 None => Err(SnapshotError::NoMeta),
             };
         };
         let behind = head.get(first.page_size as usize..).unwrap_or_default();
         let Some(second) = Self::parse(behind) else {
-            return damaged(1, "it is no valid meta page, though the other one is");
+            return damaged(1, "it is not a valid meta page, though the other one is");
         };
         if second != (Self { txid: first.txid.wrapping_sub(1), ..first }) {
-            return damaged(1, "it is not the meta of page 0, one transaction older, as in every snapshot");
+            return damaged(
+                1,
+                "it is not a copy of meta page 0 that is one transaction older, as it is in every snapshot",
+            );
         }
         for (page, bytes) in [(0, head), (1, behind)] {
             let header = PageHeader::parse(bytes);

@@ -6,7 +6,7 @@ use crate::bucket::{BucketList, BucketReader};
 use crate::candidate::{CandidatePages, MemoryBudget};
 use crate::error::SnapshotError;
 use crate::facts::{Content, Database, Facts};
-use crate::hash_kv::{EntryIndex, EntryRuns, HashKv, HashKvError, Scratch};
+use crate::hash_kv::{EntryIndex, EntryRuns, HashKv, HashKvError, HashKvScratch};
 use crate::page::{DatabaseExtent, MetaPage, NO_FREELIST};
 use crate::record::{ChunkedList, PageRecord};
 use crate::trailer::Trailer;
@@ -14,7 +14,7 @@ use crate::walk::{TreeWalk, WalkError, inline};
 
 /// How much is checked.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Level {
+pub enum CheckDepth {
     /// The SHA-256 at the end.
     Checksum,
     /// Also every page in use.
@@ -26,7 +26,7 @@ pub enum Level {
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
     /// How much is checked.
-    pub level: Level,
+    pub level: CheckDepth,
     /// The longest node of several pages, bytes: one in use that is longer makes the content Unverified. Memory for
     /// nodes that are not complete yet is at most twice of it, and on a sound snapshot little more than its longest
     /// node.
@@ -37,14 +37,14 @@ pub struct Options {
 
 impl Default for Options {
     fn default() -> Self {
-        Self { level: Level::Content, window_bytes: 16 << 20, raw_bytes: 64 << 20 }
+        Self { level: CheckDepth::Content, window_bytes: 16 << 20, raw_bytes: 64 << 20 }
     }
 }
 
 /// Bytes that surely hold both metas of the largest page size.
 const HEAD: usize = 2 * 65_536;
 /// Why a sound snapshot may stay unverified.
-const TOO_LARGE: &str = "a node is larger than the memory allowed";
+const TOO_LARGE: &str = "a B-tree node is larger than the memory allowed";
 
 /// Checks a snapshot as it passes.
 pub struct Verifier {
@@ -60,7 +60,7 @@ impl Verifier {
     }
 
     /// A verifier that also keeps what [`HashKv`] is computed from, 24 bytes an entry, in `scratch`.
-    pub fn with_hash_kv(options: Options, scratch: Box<dyn Scratch>) -> Self {
+    pub fn with_hash_kv(options: Options, scratch: Box<dyn HashKvScratch>) -> Self {
         Self::of(options, Some(EntryIndex::new(scratch)))
     }
 
@@ -91,7 +91,7 @@ impl Verifier {
         let Self { options, trailer, pages } = self;
         let mut outcome = Ok(());
         step(trailer, &mut |part| {
-            if options.level == Level::Content && outcome.is_ok() {
+            if options.level == CheckDepth::Content && outcome.is_ok() {
                 outcome = pages.update(part);
             }
         });
@@ -118,8 +118,8 @@ impl Verifier {
         let (size, file_sha256) = trailer.finish().map_err(|error| missing.unwrap_or(error))?;
         let unverified = |reason| (Content::Unverified { reason }, Err(HashKvError::Unverified { reason }));
         let (content, hash_kv) = match options.level {
-            Level::Checksum => unverified("only the checksum was asked for"),
-            Level::Content => match pages.finish() {
+            CheckDepth::Checksum => unverified("only the checksum was asked for"),
+            CheckDepth::Content => match pages.finish() {
                 Ok((database, hash_kv)) => (Content::Verified(Box::new(database)), hash_kv),
                 Err(WalkError::TooLarge) => unverified(TOO_LARGE),
                 Err(WalkError::Damaged(error)) => return Err(error),

@@ -86,7 +86,9 @@ impl<'r> TreeWalk<'r> {
 
     /// The record of a page that something in use points to.
     fn record(&self, page: u64) -> Result<&'r PageRecord, SnapshotError> {
-        self.records.of_page(page).ok_or(SnapshotError::Page { page, what: "it is in use and is no page of a tree" })
+        self.records
+            .of_page(page)
+            .ok_or(SnapshotError::Page { page, what: "it is in use, but is neither a branch nor a leaf page" })
     }
 
     /// Claims the free list, when all else is claimed: whatever it gives away bbolt overwrites.
@@ -153,12 +155,15 @@ impl<'r> TreeWalk<'r> {
                 }
                 match first {
                     Some(first) if found.finish() == *keys => Ok(first),
-                    Some(_) => Err(damaged(page, "the first key of a child is not the one that it names")),
+                    Some(_) => Err(damaged(
+                        page,
+                        "the first key of a child page differs from the key that this page has for it",
+                    )),
                     None => Err(damaged(page, "a branch without children")),
                 }
             }
             PageNode::Raw { kind: PageKind::Branch | PageKind::Meta | PageKind::Freelist, .. } => {
-                Err(damaged(page, "it is in use and is no page of a tree"))
+                Err(damaged(page, "it is in use, but is neither a branch nor a leaf page"))
             }
         }
     }
@@ -188,6 +193,6 @@ pub(crate) fn inline(page: u64, bucket: &BucketEntry, reader: &mut dyn LeafReade
             }
             Ok(())
         }
-        _ => Err(damaged(page, "an inline bucket is no leaf")),
+        _ => Err(damaged(page, "an inline bucket is not a leaf")),
     }
 }

@@ -14,12 +14,12 @@ use std::time::{Duration, Instant};
 
 use corpus::{LINES, database};
 use lifeboat_ports::free_port;
-use lifeboat_snapshot::{ContentHash, Database, HashKv, HashKvError, Options, Scratch, Verifier};
+use lifeboat_snapshot::{ContentHash, Database, HashKv, HashKvError, HashKvScratch, Options, Verifier};
 
 /// A scratch in a file that is gone when it is closed.
 struct FileScratch(File);
 
-impl Scratch for FileScratch {
+impl HashKvScratch for FileScratch {
     fn append(&mut self, bytes: &[u8]) -> std::io::Result<()> {
         self.0.seek(SeekFrom::End(0))?;
         self.0.write_all(bytes)

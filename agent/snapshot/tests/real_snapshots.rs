@@ -7,7 +7,7 @@ mod corpus;
 use std::path::Path;
 
 use corpus::{ALL, LINES, database, sealed, verify};
-use lifeboat_snapshot::{Content, Level, Options, SnapshotError, Verifier, verify_reader, visit_entries};
+use lifeboat_snapshot::{CheckDepth, Content, Options, SnapshotError, Verifier, verify_reader, visit_entries};
 use proptest::prelude::*;
 use sha2::{Digest, Sha256};
 
@@ -127,7 +127,8 @@ fn a_node_beyond_the_budget_leaves_the_content_unverified_and_nothing_else() {
     let options = Options { window_bytes: 16 * 1024, ..Options::default() };
     let facts = verify_reader(bytes.as_slice(), options).unwrap();
     assert!(matches!(facts.content, Content::Unverified { .. }));
-    let checksum = verify_reader(bytes.as_slice(), Options { level: Level::Checksum, ..Options::default() }).unwrap();
+    let checksum =
+        verify_reader(bytes.as_slice(), Options { level: CheckDepth::Checksum, ..Options::default() }).unwrap();
     assert_eq!((checksum.size, checksum.file_sha256), (facts.size, facts.file_sha256));
 }
 

@@ -13,7 +13,7 @@ use lifeboat_storage::DIRECTORY_RESERVE_PERCENT;
 /// Runs the agent of one master; started by the DaemonSet of the chart.
 #[derive(Clone, Debug, clap::Args)]
 pub struct AgentArguments {
-    /// Name of this node in Kubernetes.
+    /// Name of this master's Node.
     #[arg(long, env = "NODE_NAME")]
     node_name: String,
     /// Namespace whose objects are served. Without it, that of the kubeconfig or the pod.
@@ -25,7 +25,7 @@ pub struct AgentArguments {
     /// Address of /metrics, /healthz and /readyz.
     #[arg(long, env = "LIFEBOAT_LISTEN", default_value = "0.0.0.0:8081")]
     listen: SocketAddr,
-    /// Directory of this agent's own state on the host, as this process sees it.
+    /// Directory of this agent's own state on the master, as this process sees it.
     #[arg(long, env = "LIFEBOAT_STATE_DIR", default_value = "/var/lib/lifeboat")]
     state_dir: PathBuf,
     /// Directory of etcd's tools by minor version, as this process sees it.
@@ -35,12 +35,13 @@ pub struct AgentArguments {
     #[arg(long = "directory", env = "LIFEBOAT_DIRECTORIES", value_name = "NAME=PATH", value_delimiter = ',',
         value_parser = parse_directory)]
     directories: Vec<(String, PathBuf)>,
-    /// Percent of the file system of such a directory that archives leave free, unless it is another machine's: etcd
-    /// may live on it.
+    /// Percent of such a directory's file system that archives leave free, because etcd may be on it. Not applied to
+    /// network file systems.
     #[arg(long, env = "LIFEBOAT_DIRECTORY_RESERVE_PERCENT", default_value_t = DIRECTORY_RESERVE_PERCENT,
         value_parser = clap::value_parser!(u64).range(0..=100))]
     directory_reserve_percent: u64,
-    /// Carry out restores, of all masters or of one member: needs the host's processes, mounts and service manager.
+    /// Carry out restores, of all masters or of one member: needs access to the master's processes, mounts and service
+    /// manager.
     #[arg(long, env = "LIFEBOAT_RESTORE", num_args = 0..=1, default_missing_value = "true", default_value_t = false,
         action = clap::ArgAction::Set)]
     restore: bool,

@@ -150,7 +150,7 @@ fn problem(
 }
 
 fn expired_words(end: Timestamp) -> String {
-    format!("the client certificate for etcd ended at {end}: renew it, on kubeadm with `kubeadm certs renew all`")
+    format!("the client certificate for etcd expired at {end}: renew it, on kubeadm with `kubeadm certs renew all`")
 }
 
 /// Words about a client certificate that ends within a week, for the log; it is no problem until it has ended.
@@ -160,7 +160,7 @@ pub fn certificate_warning(not_after: Option<Timestamp>, now: Timestamp) -> Opti
         return Some(expired_words(end));
     }
     (end.duration_since(now) < ENDS_SOON).then(|| {
-        format!("the client certificate for etcd ends at {end}: renew it, on kubeadm with `kubeadm certs renew all`")
+        format!("the client certificate for etcd expires at {end}: renew it, on kubeadm with `kubeadm certs renew all`")
     })
 }
 
@@ -171,8 +171,8 @@ fn member_problems(discovery: &EtcdDiscovery, member: &MemberStatus) -> Vec<Stri
     }
     if member.own_alarms().any(|alarm| alarm == "CORRUPT") {
         problems.push(
-            "etcd raised the alarm CORRUPT for this member: its data differs from the others', so it is no source of \
-             backups"
+            "etcd raised the alarm CORRUPT for this member: its data differs from the others', so no backups are \
+             taken from it"
                 .to_owned(),
         );
     }
@@ -182,8 +182,8 @@ fn member_problems(discovery: &EtcdDiscovery, member: &MemberStatus) -> Vec<Stri
         && *expected != name
     {
         problems.push(format!(
-            "{} answers as member {name:?}, but this node's etcd is {expected:?}: the endpoint must be that of the \
-             node's own member",
+            "{} answers as member {name:?}, but this master's etcd is {expected:?}: the endpoint must be that of \
+             this master's own member",
             discovery.endpoint.as_deref().unwrap_or("the endpoint"),
         ));
     }

@@ -111,13 +111,13 @@ impl MemberKeeper {
                     Ok(()) => {
                         kept.written = Some((facts, Instant::now()));
                         kept.is_refused = false;
-                        self.readiness.met(ReadinessNeed::Member);
+                        self.readiness.mark_met(ReadinessNeed::Member);
                     }
                     Err(error) => {
                         if !std::mem::replace(&mut kept.is_refused, true) {
-                            tracing::warn!(%error, "the EtcdMember is written once the API server takes it");
+                            tracing::warn!(%error, "the EtcdMember could not be written; retrying");
                         }
-                        self.readiness.failing(ReadinessNeed::Member, &error.to_string());
+                        self.readiness.mark_failing(ReadinessNeed::Member, &error.to_string());
                     }
                 }
             }
@@ -194,7 +194,7 @@ impl MemberKeeper {
         let highest = Arc::clone(&self.highest);
         tokio::task::spawn_blocking(move || {
             if let Err(error) = highest.keep(now) {
-                tracing::warn!(%error, "the highest revision is not kept on disk");
+                tracing::warn!(%error, "the highest revision seen could not be saved to disk");
             }
         });
     }
@@ -212,7 +212,7 @@ impl MemberKeeper {
                 // Deleted by somebody: made again.
                 ReportOutcome::Gone => kept.is_made = false,
                 ReportOutcome::NotOurs(words) => {
-                    tracing::warn!(words, "the API server refused this node's EtcdMember");
+                    tracing::warn!(words, "the API server refused this master's EtcdMember");
                     return Ok(());
                 }
             }
@@ -237,7 +237,11 @@ impl MemberKeeper {
                 object["metadata"]["ownerReferences"] =
                     json!([{"apiVersion": "v1", "kind": "Node", "name": name, "uid": uid}]);
             }
-            Err(words) => tracing::warn!(node = name, words, "the EtcdMember will not go with its Node"),
+            Err(words) => tracing::warn!(
+                node = name,
+                words,
+                "the EtcdMember gets no owner reference, so it will not be deleted with its Node"
+            ),
         }
         object
     }

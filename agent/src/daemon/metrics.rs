@@ -76,7 +76,7 @@ impl AgentMetrics {
         let member_usable = Gauge::<i64, AtomicI64>::default();
         registry.register(
             "agent_member_usable",
-            "1 while a backup could be taken from this node's etcd member, else 0",
+            "1 while a backup could be taken from this master's etcd member, else 0",
             member_usable.clone(),
         );
         registry.register("agent_build", "Version of the agent", Info::new(vec![("version", version)]));

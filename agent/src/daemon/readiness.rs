@@ -31,14 +31,14 @@ impl ReadinessNeed {
 
     const fn words(self) -> &'static str {
         match self {
-            Self::HostLock => "another agent of this host to end",
+            Self::HostLock => "another agent on this master to exit",
             Self::ClusterId => "the UID of namespace kube-system",
             Self::Backups => "the API server to list EtcdBackups",
             Self::Locations => "the API server to list EtcdBackupLocations",
             Self::Restores => "the API server to list EtcdRestores",
             Self::Rehearsals => "the API server to list EtcdBackupSchedules",
             Self::Recoveries => "the API server to list EtcdRecoveries",
-            Self::Member => "the API server to take this node's EtcdMember",
+            Self::Member => "the API server to accept this master's EtcdMember",
         }
     }
 }
@@ -55,12 +55,12 @@ impl Default for AgentReadiness {
 
 impl AgentReadiness {
     /// One thing less to wait for. Stays so: an API server that is away later is no reason to replace this process.
-    pub fn met(&self, need: ReadinessNeed) {
+    pub fn mark_met(&self, need: ReadinessNeed) {
         self.lock().remove(&need);
     }
 
     /// Notes why something is not there yet.
-    pub fn failing(&self, need: ReadinessNeed, words: &str) {
+    pub fn mark_failing(&self, need: ReadinessNeed, words: &str) {
         if let Some(last) = self.lock().get_mut(&need) {
             *last = Some(words.to_owned());
         }
@@ -88,12 +88,12 @@ mod tests {
     #[test]
     fn what_was_met_once_is_not_waited_for_again() {
         let readiness = AgentReadiness::default();
-        readiness.failing(ReadinessNeed::Backups, "403");
+        readiness.mark_failing(ReadinessNeed::Backups, "403");
         assert!(readiness.waits_for().iter().any(|line| line.ends_with("EtcdBackups: 403")));
         for need in ReadinessNeed::REQUIRED {
-            readiness.met(need);
+            readiness.mark_met(need);
         }
-        readiness.failing(ReadinessNeed::Backups, "connection refused");
+        readiness.mark_failing(ReadinessNeed::Backups, "connection refused");
         assert_eq!(readiness.waits_for(), Vec::<String>::new());
     }
 }

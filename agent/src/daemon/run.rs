@@ -42,7 +42,7 @@ use super::opening::{BackupOpener, OpeningPort};
 use super::readiness::{AgentReadiness, ReadinessNeed};
 use super::watch::watch_assigned;
 use lifeboat_archives::backup::{BackupLocationOpener, BackupRunner};
-use lifeboat_archives::catalog::Cataloger;
+use lifeboat_archives::catalog::LocationLister;
 use lifeboat_archives::keyring::Keyring;
 use lifeboat_archives::location::LocationOpener;
 use lifeboat_archives::location::probe::LocationProber;
@@ -63,7 +63,7 @@ use lifeboat_restore::objects::unreachable::UnreachableLocations;
 const ASK_AGAIN: Duration = Duration::from_secs(3);
 
 /// Why an agent without the flag carries out no restore.
-const RESTORE_DISABLED: &str = "the agent may not restore: set agent.restore.enabled in the chart's values";
+const RESTORE_DISABLED: &str = "restores are disabled for the agent: set agent.restore.enabled in the chart's values";
 
 /// Longest wait for an answer.
 const ASK_DEADLINE: Duration = Duration::from_secs(15);
@@ -122,7 +122,7 @@ pub async fn run(config: AgentConfig) -> Result<(), AgentError> {
         () = stop.cancelled() => return Ok(()),
         lock = HostLock::acquire(&config.state_dir) => lock?,
     };
-    readiness.met(ReadinessNeed::HostLock);
+    readiness.mark_met(ReadinessNeed::HostLock);
     if server.is_empty() {
         // Whoever had the port had the lock too.
         let taken = || AgentError::Listen { address: config.listen, source: io::ErrorKind::AddrInUse.into() };
@@ -132,21 +132,21 @@ pub async fn run(config: AgentConfig) -> Result<(), AgentError> {
     let spool_dir = config.state_dir.join("spool");
     empty_spool(&spool_dir)?;
     if let Err(error) = none_if_missing(remove_remnants(&config.state_dir.join(crate::open_command::DIRECTORY))) {
-        tracing::warn!(%error, "copies of backups that were open at a power cut stay on this master");
+        tracing::warn!(%error, "copies of backups that were open at a power cut could not be removed from this master");
     }
     let host_id = read_or_mint_host_id(&config.state_dir)?;
     let cluster_uid = tokio::select! {
         () = stop.cancelled() => return Ok(()),
         uid = fetch_cluster_uid(&client, &readiness) => uid,
     };
-    readiness.met(ReadinessNeed::ClusterId);
+    readiness.mark_met(ReadinessNeed::ClusterId);
 
     let parts = AgentParts { config, client, namespace, readiness, metrics, host_id, cluster_uid, spool_dir };
     let mut tasks = parts.start(&stop);
     let ended = tokio::select! {
         () = stop.cancelled() => Ok(()),
         _ = tasks.watches.join_next() => Err(AgentError::TaskEnded("a watch")),
-        _ = tasks.keepers.join_next() => Err(AgentError::TaskEnded("a keeper of EtcdMember or keys")),
+        _ = tasks.keepers.join_next() => Err(AgentError::TaskEnded("the upkeep of the EtcdMember or the keys")),
         _ = server.join_next() => Err(AgentError::TaskEnded("the health server")),
     };
     tracing::info!("stopping");
@@ -225,7 +225,7 @@ impl AgentParts {
             Some(RESTORE_DISABLED.to_owned())
         };
         let opening = restore_disabled.is_none().then(OpeningPort::bind).transpose().unwrap_or_else(|error| {
-            tracing::warn!(%error, "this agent opens no backups");
+            tracing::warn!(%error, "this agent cannot open backups");
             None
         });
         let out_of_reach = UnreachableLocations::default();
@@ -258,7 +258,7 @@ impl AgentParts {
             host_id: host_id.clone(),
             node: node.clone(),
         };
-        let cataloger = Cataloger {
+        let cataloger = LocationLister {
             opener,
             client: client.clone(),
             reporter: reporter.clone(),
@@ -300,7 +300,7 @@ impl AgentParts {
         if restore {
             keepers.spawn(RestoreFollower::new(restorer, client.clone(), &reporter).run());
         } else if let Err(error) = guard.release() {
-            tracing::warn!(%error, "the guard of this master stays, though restores are off");
+            tracing::warn!(%error, "restores are disabled, but the guard could not be removed from this master");
         }
         keepers.spawn(keyring.keep());
         let opening_port = opening.as_ref().map(|port| port.number);
@@ -372,7 +372,7 @@ fn empty_spool(path: &Path) -> Result<(), AgentError> {
 /// A damaged file must not keep backups from being taken; the next heartbeat writes it anew.
 fn load_highest(state_dir: &Path) -> HighestRevision {
     HighestRevision::load(state_dir).unwrap_or_else(|error| {
-        tracing::warn!(%error, "the highest revision is not known");
+        tracing::warn!(%error, "the highest revision seen could not be read");
         HighestRevision::unknown(state_dir)
     })
 }
@@ -390,7 +390,7 @@ async fn fetch_cluster_uid(client: &Client, readiness: &AgentReadiness) -> Strin
             Err(_elapsed) => "no answer in time".to_owned(),
         };
         tracing::warn!(error = words, "waiting for namespace kube-system");
-        readiness.failing(ReadinessNeed::ClusterId, &words);
+        readiness.mark_failing(ReadinessNeed::ClusterId, &words);
         tokio::time::sleep(ASK_AGAIN).await;
     }
 }

@@ -33,7 +33,9 @@ const WATCH_SECONDS: u32 = 60;
 
 /// A kind with work for agents.
 pub trait AssignableResource:
-    Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + DeserializeOwned + Send + Sync + 'static
+    Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + DeserializeOwned
+where
+    Self: Send + Sync + 'static,
 {
     /// What readiness waits for.
     const NEED: ReadinessNeed;
@@ -73,7 +75,7 @@ pub async fn watch_assigned<K: AssignableResource, C: AssignmentWorker<K>>(
         match event {
             Ok(event) => {
                 if matches!(event, Event::InitDone) {
-                    readiness.met(K::NEED);
+                    readiness.mark_met(K::NEED);
                 }
                 // This one is said before the API server is asked.
                 is_broken &= matches!(event, Event::Init);
@@ -83,9 +85,9 @@ pub async fn watch_assigned<K: AssignableResource, C: AssignmentWorker<K>>(
                 let words = describe_watch_error(&error);
                 // An API server that is away for long is one line.
                 if !std::mem::replace(&mut is_broken, true) {
-                    tracing::warn!(need = ?K::NEED, error = words, "watch failed; it is begun again until it works");
+                    tracing::warn!(need = ?K::NEED, error = words, "watch failed; retrying");
                 }
-                readiness.failing(K::NEED, &words);
+                readiness.mark_failing(K::NEED, &words);
             }
         }
     }
@@ -139,7 +141,7 @@ impl<C> WorkTracker<C> {
             Ok(object) => object,
             Err(malformed) => {
                 let name = malformed.metadata.name.as_deref().unwrap_or_default();
-                tracing::warn!(object = name, error = %malformed, "object cannot be read; left alone");
+                tracing::warn!(object = name, error = %malformed, "an object cannot be parsed, and is ignored");
                 return;
             }
         };
@@ -191,7 +193,7 @@ impl<C> WorkTracker<C> {
         self.cancel(|_| true);
         let ended = async { while self.tasks.join_next().await.is_some() {} };
         if tokio::time::timeout(FAREWELL, ended).await.is_err() {
-            tracing::warn!("work did not end in time and is cut off");
+            tracing::warn!("a task did not finish in time, and was aborted");
         }
     }
 }

@@ -50,7 +50,7 @@ pub async fn carry_out<K, R>(
     match report(None).await {
         Ok(ReportOutcome::Landed) => {}
         Ok(ReportOutcome::Gone | ReportOutcome::NotOurs(_)) => return,
-        Err(error) => tracing::warn!(object = order.name, %error, "beginning without telling"),
+        Err(error) => tracing::warn!(object = order.name, %error, "the start could not be reported; starting anyway"),
     }
     // Beside the work, never in its way: an API server that hangs must not hold up whoever reads etcd.
     let heartbeats = async {
@@ -86,7 +86,11 @@ pub async fn carry_out<K, R>(
         match report(Some(result.clone())).await {
             Ok(ReportOutcome::Landed) => return,
             Ok(ReportOutcome::Gone) => {
-                tracing::info!(object = order.name, attempt = order.assignment.attempt, "nobody waits for the result");
+                tracing::info!(
+                    object = order.name,
+                    attempt = order.assignment.attempt,
+                    "the object is gone, so the result is dropped"
+                );
                 return;
             }
             Ok(ReportOutcome::NotOurs(words)) => {
@@ -94,11 +98,11 @@ pub async fn carry_out<K, R>(
                     object = order.name,
                     attempt = order.assignment.attempt,
                     words,
-                    "the result was refused"
+                    "the API server refused the result"
                 );
                 return;
             }
-            Err(error) => tracing::warn!(object = order.name, %error, "the result is kept and told again"),
+            Err(error) => tracing::warn!(object = order.name, %error, "the result could not be reported; retrying"),
         }
         let pause = pauses.next().unwrap_or(Duration::from_secs(15));
         tokio::select! {

@@ -45,13 +45,14 @@ pub(crate) fn check_endpoint(kind: &str, endpoint: &str) -> Result<bool, StoreEr
     if endpoint.contains('?') {
         return Err(refuse(match kind {
             "azure" => {
-                "must not have a query: put what follows `?` into AZURE_STORAGE_SAS_TOKEN, in the Secret or file of \
-                 keys"
+                "must not have a query: put what follows `?` into AZURE_STORAGE_SAS_TOKEN, in the Secret or \
+                 credentials file"
             }
             _ => "must not have a query: remove what follows `?`",
         }));
     }
-    let uri: http::Uri = endpoint.parse().map_err(|_| refuse("is no URL; write https://host or https://host:port"))?;
+    let uri: http::Uri =
+        endpoint.parse().map_err(|_| refuse("is not a URL; write https://host or https://host:port"))?;
     match (uri.scheme_str(), uri.host()) {
         (Some("https"), Some(_)) => Ok(true),
         (Some("http"), Some(_)) => Ok(false),
@@ -73,9 +74,7 @@ pub(crate) fn connect_http(
             let lines =
                 String::from_utf8_lossy(pem).lines().map(|line| format!("{}\n", line.trim())).collect::<String>();
             if lines.starts_with(PEM_IN_BASE64) {
-                return Err(refuse(
-                    "it is in base64 once more than it should be: decode it with `base64 -d`".to_owned(),
-                ));
+                return Err(refuse("it is base64-encoded once too often: decode it with `base64 -d`".to_owned()));
             }
             let parsed: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(lines.as_bytes()).collect();
             let bundle = parsed.map_err(|error| match error {

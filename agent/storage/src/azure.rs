@@ -27,8 +27,8 @@ use crate::error::StoreError;
 use crate::key::ObjectKey;
 use crate::lock::{ObjectLockMode, ObjectLockUntil};
 use crate::object::{ObjectMeta, ObjectStream};
-use crate::store::{ListCursor, ListPage, ListRequest, ObjectStore, Put, PutMode};
-use crate::upload::{PendingUpload, Upload};
+use crate::store::{ListCursor, ListPage, ListRequest, ObjectStore, PutMode, PutReceipt};
+use crate::upload::{ObjectUpload, PendingUpload};
 
 /// The header that tells one content of a blob from another.
 const VERSION: &str = "etag";
@@ -185,7 +185,7 @@ impl ObjectStore for AzureStore {
         self.account.service.get_from(self, question, (key, offset), VERSION, outcome).await
     }
 
-    async fn put(&self, key: &ObjectKey, body: Bytes, mode: PutMode) -> Result<Put, StoreError> {
+    async fn put(&self, key: &ObjectKey, body: Bytes, mode: PutMode) -> Result<PutReceipt, StoreError> {
         let size = body.len() as u64;
         let mut question = CloudRequest::new(Method::PUT, self.url_of(key))
             .header("x-ms-blob-type", "BlockBlob")
@@ -197,10 +197,10 @@ impl ObjectStore for AzureStore {
         let question = CloudRequest { body: vec![body], wait: ResponseTimeout::Data, ..question };
         let answer = self.account.service.ask(&question).await;
         let answer = answer.map_err(|refusal| self.outcome(refusal, Some(key)))?;
-        Ok(Put { etag: text_of(answer.headers(), VERSION).map(str::to_owned), size })
+        Ok(PutReceipt { etag: text_of(answer.headers(), VERSION).map(str::to_owned), size })
     }
 
-    async fn begin_upload(&self, key: &ObjectKey) -> Result<Box<dyn Upload>, StoreError> {
+    async fn begin_upload(&self, key: &ObjectKey) -> Result<Box<dyn ObjectUpload>, StoreError> {
         Ok(Box::new(AzureUpload::begin(self.clone(), key)))
     }
 

@@ -43,7 +43,7 @@ where
                     }
                     format!("the answer broke off: {words}")
                 }
-                Err(_elapsed) => format!("nothing came for {} s", stall.as_secs()),
+                Err(_elapsed) => format!("no data arrived for {} s", stall.as_secs()),
             };
             return Some((Err(StoreError::Unavailable { store, words }), None));
         }
@@ -85,7 +85,7 @@ mod tests {
             (vec![Ok("hell")], false, ErrorClass::Unavailable, "1 bytes before"),
             (vec![Ok("he"), Err("connection reset")], false, ErrorClass::Unavailable, "connection reset"),
             (vec![Ok("he"), Err("Checksum mismatch")], false, ErrorClass::Corrupt, "mismatch"),
-            (vec![Ok("he")], true, ErrorClass::Unavailable, "nothing came for 20 s"),
+            (vec![Ok("he")], true, ErrorClass::Unavailable, "no data arrived for 20 s"),
         ] {
             let error = read(chunks, stalls).await.unwrap_err();
             assert!(error.class() == class && error.to_string().contains(words), "{error}");

@@ -15,11 +15,11 @@ const CERTIFICATE_FAULTS: [(&str, &str); 3] = [
     ("not valid for any names", NAMELESS),
     (
         "CaUsedAsEndEntity",
-        "it is that of an authority, which is trusted for a server only where it is itself in the CA bundle",
+        "it is a CA certificate, which is accepted from a server only if it is itself in the CA bundle",
     ),
 ];
-const NAMELESS: &str = "it was made without the names of the server; make it anew, with `-addext \
-                        subjectAltName=DNS:HOST` (or IP:ADDRESS) for openssl req -x509";
+const NAMELESS: &str = "it has no subjectAltName; issue a new one, with `-addext subjectAltName=DNS:HOST` (or \
+     IP:ADDRESS) for openssl req -x509";
 
 /// The refusal of a certificate, or of TLS altogether, wherever it is among the causes. `kind` is the field of the
 /// location's spec. Where it is that of a proxy, the proxy is named.
@@ -55,7 +55,9 @@ pub(crate) fn tls_refusal(
             StoreError::InvalidConfiguration { words: format!("{endpoint} does not speak TLS ({error}): {advice}") }
         }
         rustls::Error::PeerIncompatible(_) | rustls::Error::AlertReceived(_) => StoreError::InvalidConfiguration {
-            words: format!("{endpoint} and Lifeboat agree on no way to speak TLS ({error}): check its TLS settings"),
+            words: format!(
+                "{endpoint} and Lifeboat have no TLS version or cipher in common ({error}): check its TLS settings"
+            ),
         },
         _ => StoreError::Unavailable { store: store.to_owned(), words: format!("{endpoint}: {error}") },
     })
@@ -63,7 +65,7 @@ pub(crate) fn tls_refusal(
 
 /// What a proxy that reads the requests answered in place of the store: its own pages, and that it wants a password.
 pub(crate) fn proxy_refusal(proxy: &str, store: &str, (status, is_html): (u16, bool)) -> Option<StoreError> {
-    let words = format!("HTTP {status} by {proxy} (NO_PROXY names what is reached without)");
+    let words = format!("HTTP {status} by {proxy} (to bypass the proxy, add the store to NO_PROXY)");
     match (status, is_html) {
         (407, _) | (403, true) => Some(StoreError::InvalidConfiguration { words: format!("{store}: {words}") }),
         (500..=599, true) => Some(StoreError::Unavailable { store: store.to_owned(), words }),

@@ -29,7 +29,7 @@ use tokio::time::{Instant, timeout};
 use crate::body::read_body;
 use crate::causes::{describe_causes, proxy_refusal, shorten, tls_refusal};
 use crate::error::StoreError;
-use crate::http::{HttpClient, SendError, Timeouts};
+use crate::http::{HttpClient, SendError, StoreTimeouts};
 use crate::key::ObjectKey;
 use crate::listing::PAGE_ENTRIES;
 use crate::object::{ObjectMeta, ObjectStream};
@@ -56,7 +56,7 @@ pub(crate) fn encode_path(name: &str) -> String {
 
 /// Puts on a request what proves who asks.
 #[async_trait]
-pub(crate) trait Authorize: Debug + Send + Sync {
+pub(crate) trait RequestAuthorizer: Debug + Send + Sync {
     async fn authorize(&self, request: &mut HttpRequest) -> Result<(), StoreError>;
 }
 
@@ -69,8 +69,8 @@ pub(crate) struct CloudService {
     pub(crate) store: String,
     pub(crate) endpoint: String,
     pub(crate) http: HttpClient,
-    pub(crate) timeouts: Timeouts,
-    pub(crate) identity: Box<dyn Authorize>,
+    pub(crate) timeouts: StoreTimeouts,
+    pub(crate) identity: Box<dyn RequestAuthorizer>,
 }
 
 /// For how long an answer is waited for.
@@ -184,7 +184,7 @@ impl CloudService {
             Ok(Err(error)) => {
                 Err(self.unavailable(format!("the answer broke off: {}", describe_causes(error.as_ref()))))
             }
-            Err(_elapsed) => Err(self.unavailable("the answer stopped in its middle".to_owned())),
+            Err(_elapsed) => Err(self.unavailable("the answer stalled before its end".to_owned())),
         }
     }
 

@@ -27,8 +27,8 @@ use crate::error::StoreError;
 use crate::key::{ObjectKey, RESERVED_SEGMENT};
 use crate::listing::PageBuilder;
 use crate::object::{ObjectMeta, ObjectStream};
-use crate::store::{ListPage, ListRequest, ObjectStore, Put, PutMode};
-use crate::upload::{PendingUpload, Upload};
+use crate::store::{ListPage, ListRequest, ObjectStore, PutMode, PutReceipt};
+use crate::upload::{ObjectUpload, PendingUpload};
 
 /// Longest any one step on the file system may take. NFS retransmits for a minute before it gives up by itself.
 const STEP_LIMIT: Duration = Duration::from_secs(60);
@@ -126,7 +126,9 @@ where
     let words = match tokio::time::timeout(STEP_LIMIT, step).await {
         Ok(Ok(result)) => return result,
         Ok(Err(())) => format!("{what} was interrupted"),
-        Err(_elapsed) => format!("{what} did not end within {} s; is the file server there?", STEP_LIMIT.as_secs()),
+        Err(_elapsed) => {
+            format!("{what} did not finish within {} s; is the file server reachable?", STEP_LIMIT.as_secs())
+        }
     };
     Err(StoreError::Unavailable { store: place.description.clone(), words })
 }
@@ -140,7 +142,7 @@ impl DirectoryRoot {
         OpenDirectory::open_root(&self.root).map_err(|error| match error.kind() {
             io::ErrorKind::NotFound | io::ErrorKind::NotADirectory => StoreError::InvalidConfiguration {
                 words: format!(
-                    "{}: {} is not a directory on this node; check the mount in the chart's values",
+                    "{}: {} is not a directory on this machine; check the mount in the chart's values",
                     self.description,
                     self.root.display()
                 ),
@@ -165,7 +167,7 @@ impl DirectoryRoot {
     /// Refuses what would leave less free than must stay free. For archives, not for small objects: what retention
     /// writes before it deletes must have room when there is none.
     fn check_room(&self, on: impl AsFd, bytes: u64) -> Result<(), StoreError> {
-        let trouble = |error: Errno| self.trouble("looking for room", &error.into());
+        let trouble = |error: Errno| self.trouble("checking free space", &error.into());
         let kind = rustix::fs::fstatfs(&on).map_err(trouble)?.f_type;
         let space = rustix::fs::fstatvfs(&on).map_err(trouble)?;
         let available = space.f_bavail.saturating_mul(space.f_frsize);
@@ -175,8 +177,8 @@ impl DirectoryRoot {
             return Ok(());
         }
         let words = format!(
-            "{} MiB of {} MiB are free, and {} % of a local file system stay free, because etcd may live on it: delete \
-             backups, keep fewer, or give the directory a larger file system of its own",
+            "{} MiB of {} MiB are free, and Lifeboat keeps {} % of a local file system free, because etcd may be on \
+             it: delete backups, keep fewer, or give the directory its own, larger file system",
             available >> 20,
             total >> 20,
             self.reserve_percent
@@ -292,11 +294,11 @@ impl DirectoryRoot {
             },
             Some(Errno::LOOP | Errno::XDEV) => StoreError::AccessDenied {
                 store,
-                words: format!("{words}: a symbolic link stands in the way and is not followed"),
+                words: format!("{words}: the path contains a symbolic link, which is not followed"),
                 check: "spec.directory.subPath",
             },
             Some(Errno::NOTDIR | Errno::ISDIR | Errno::NAMETOOLONG) => StoreError::InvalidConfiguration {
-                words: format!("{store}: {words}: a file stands where a directory is needed, or the other way round"),
+                words: format!("{store}: {words}: there is a file where a directory is needed, or the other way round"),
             },
             Some(Errno::FBIG) => StoreError::TooLarge { what: words, limit: "the file system's".to_owned() },
             Some(Errno::NOSYS | Errno::OPNOTSUPP) => StoreError::NotSupported { what: format!("{store}: {words}") },
@@ -319,7 +321,7 @@ fn walk(base: &OpenDirectory, directory: &str, page: &mut PageBuilder<'_>) -> io
                 && directory.matches('/').count() == 1
                 && !page.is_within(directory) =>
         {
-            tracing::warn!(directory, "it may not be read, and is not listed");
+            tracing::warn!(directory, "no permission to read this directory; it is left out of the listing");
             return Ok(true);
         }
         Err(error) => return Err(error),
@@ -423,16 +425,16 @@ impl ObjectStore for DirectoryStore {
         Ok(ObjectStream { meta, body })
     }
 
-    async fn put(&self, key: &ObjectKey, body: Bytes, mode: PutMode) -> Result<Put, StoreError> {
+    async fn put(&self, key: &ObjectKey, body: Bytes, mode: PutMode) -> Result<PutReceipt, StoreError> {
         let key = key.clone();
         self.run("writing a file", move |place| {
             let ObjectMeta { size, etag, checksum: _, last_modified: _ } = place.put(&key, &body, mode)?;
-            Ok(Put { etag, size })
+            Ok(PutReceipt { etag, size })
         })
         .await
     }
 
-    async fn begin_upload(&self, key: &ObjectKey) -> Result<Box<dyn Upload>, StoreError> {
+    async fn begin_upload(&self, key: &ObjectKey) -> Result<Box<dyn ObjectUpload>, StoreError> {
         Ok(Box::new(DirectoryUpload::begin(&self.place, key).await?))
     }
 

@@ -55,7 +55,7 @@ pub enum StoreError {
     /// The TLS certificate of the endpoint is not one we trust.
     #[error(
         "the certificate of {endpoint} is not trusted: {words}; check caBundleRef in the spec of the location \
-         (caBundleFile of one in a file) and that the certificate names this host and is within its dates"
+         (caBundleFile in a location file), and that the certificate names the store's host and is within its dates"
     )]
     UntrustedCertificate {
         /// The endpoint that was connected to.
@@ -110,7 +110,7 @@ pub enum StoreError {
         words: String,
     },
     /// Object lock, a retention period or a legal hold forbids deleting or replacing the object.
-    #[error("{key} is held by the store: {words}")]
+    #[error("{key} is locked by the store against deletion: {words}")]
     RetentionHeld {
         /// The object.
         key: ObjectKey,

@@ -14,8 +14,8 @@ use jiff::Timestamp;
 use crate::error::StoreError;
 use crate::key::ObjectKey;
 use crate::object::{ObjectMeta, ObjectStream};
-use crate::store::{ListPage, ListRequest, ObjectStore, Put, PutMode};
-use crate::upload::{Part, PartReceipt, PendingUpload, Upload};
+use crate::store::{ListPage, ListRequest, ObjectStore, PutMode, PutReceipt};
+use crate::upload::{ObjectUpload, Part, PartReceipt, PendingUpload};
 
 /// What a fault can strike.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -220,7 +220,7 @@ impl ObjectStore for FaultyStore {
         }
     }
 
-    async fn put(&self, key: &ObjectKey, body: Bytes, mode: PutMode) -> Result<Put, StoreError> {
+    async fn put(&self, key: &ObjectKey, body: Bytes, mode: PutMode) -> Result<PutReceipt, StoreError> {
         let fault = self.enter(Operation::Put).await?;
         let mode = match mode {
             PutMode::CreateNew if self.control.racing.load(Ordering::SeqCst) && self.inner.head(key).await.is_err() => {
@@ -232,7 +232,7 @@ impl ObjectStore for FaultyStore {
         leave(fault, self.inner.put(key, body, mode).await)
     }
 
-    async fn begin_upload(&self, key: &ObjectKey) -> Result<Box<dyn Upload>, StoreError> {
+    async fn begin_upload(&self, key: &ObjectKey) -> Result<Box<dyn ObjectUpload>, StoreError> {
         let fault = self.enter(Operation::BeginUpload).await?;
         let inner = leave(fault, self.inner.begin_upload(key).await)?;
         Ok(Box::new(FaultyUpload { inner, store: self.clone() }))
@@ -283,12 +283,12 @@ impl ObjectStore for FaultyStore {
 
 #[derive(Debug)]
 struct FaultyUpload {
-    inner: Box<dyn Upload>,
+    inner: Box<dyn ObjectUpload>,
     store: FaultyStore,
 }
 
 #[async_trait]
-impl Upload for FaultyUpload {
+impl ObjectUpload for FaultyUpload {
     fn pending(&self) -> PendingUpload {
         self.inner.pending()
     }

@@ -27,13 +27,13 @@ use crate::cloud::{
     page_entries,
 };
 use crate::error::StoreError;
-use crate::http::Timeouts;
+use crate::http::StoreTimeouts;
 use crate::key::{ObjectKey, RESERVED_SEGMENT};
 use crate::listing::PAGE_ENTRIES;
 use crate::lock::{ObjectLock, ObjectLockMode, ObjectLockUntil};
 use crate::object::{ObjectMeta, ObjectStream};
-use crate::store::{ListCursor, ListPage, ListRequest, ObjectStore, Put, PutMode};
-use crate::upload::{PendingUpload, Upload};
+use crate::store::{ListCursor, ListPage, ListRequest, ObjectStore, PutMode, PutReceipt};
+use crate::upload::{ObjectUpload, PendingUpload};
 
 const KIND: &str = "gcs";
 
@@ -54,7 +54,7 @@ pub struct GcsConfig {
     /// A retention configuration on some of what is written.
     pub object_lock: Option<ObjectLock>,
     /// Limits of single calls.
-    pub timeouts: Timeouts,
+    pub timeouts: StoreTimeouts,
 }
 
 /// A bucket, or a prefix of one. Cheap to clone; clones share connections.
@@ -140,8 +140,9 @@ impl GcsStore {
         let GcsConfig { bucket, prefix, endpoint, ca_bundle_pem, key, object_lock, timeouts } = config;
         let is_plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
         if !(3..=222).contains(&bucket.len()) || !bucket.chars().all(is_plain) {
-            let words =
-                format!("spec.gcs.bucket: {bucket:?} is no bucket name (letters, digits, dots and hyphens, no slash)");
+            let words = format!(
+                "spec.gcs.bucket: {bucket:?} is not a bucket name (letters, digits, dots and hyphens, no slash)"
+            );
             return Err(StoreError::InvalidConfiguration { words });
         }
         let prefix = check_prefix(KIND, &prefix)?;
@@ -305,13 +306,13 @@ impl ObjectStore for GcsStore {
         self.service().get_from(self, question, (key, offset), "x-goog-generation", outcome).await
     }
 
-    async fn put(&self, key: &ObjectKey, body: Bytes, mode: PutMode) -> Result<Put, StoreError> {
+    async fn put(&self, key: &ObjectKey, body: Bytes, mode: PutMode) -> Result<PutReceipt, StoreError> {
         let size = body.len() as u64;
         let made = self.upload(&self.full_name(key), key, body, mode).await?;
-        Ok(Put { etag: Some(made.generation), size })
+        Ok(PutReceipt { etag: Some(made.generation), size })
     }
 
-    async fn begin_upload(&self, key: &ObjectKey) -> Result<Box<dyn Upload>, StoreError> {
+    async fn begin_upload(&self, key: &ObjectKey) -> Result<Box<dyn ObjectUpload>, StoreError> {
         Ok(Box::new(GcsUpload::begin(self.clone(), key)))
     }
 

@@ -49,7 +49,7 @@ static SYSTEM: LazyLock<Vec<CertificateDer<'static>>> =
 
 /// Limits of single calls.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Timeouts {
+pub struct StoreTimeouts {
     /// TCP and TLS.
     pub connect: Duration,
     /// One attempt of a call without a large body, to its answer's head.
@@ -60,7 +60,7 @@ pub struct Timeouts {
     pub stall: Duration,
 }
 
-impl Default for Timeouts {
+impl Default for StoreTimeouts {
     fn default() -> Self {
         Self {
             connect: Duration::from_secs(5),
@@ -71,7 +71,7 @@ impl Default for Timeouts {
     }
 }
 
-impl Timeouts {
+impl StoreTimeouts {
     /// For how long nothing may be seen to move of a call that sends `bytes`.
     pub(crate) fn silence(&self, bytes: u64) -> Duration {
         self.data + Duration::from_secs(bytes.min(MOST_UNSENT_BYTES) / SLOWEST_BYTES_PER_SECOND)
@@ -152,7 +152,7 @@ impl HttpClient {
 
 /// Nothing moved for too long.
 #[derive(Debug, thiserror::Error)]
-#[error("no answer, and nothing moved for {} s", .0.as_secs())]
+#[error("no answer, and no data was transferred for {} s", .0.as_secs())]
 pub(crate) struct SilenceError(Duration);
 
 /// When a request last got further.
@@ -258,7 +258,7 @@ fn proxy_variable(to: &Uri) -> &'static str {
 
 /// What went wrong on the way to or at a proxy.
 #[derive(Debug, thiserror::Error)]
-#[error("by the proxy {proxy} of {variable} (NO_PROXY names what is reached without)")]
+#[error("by the proxy {proxy} of {variable} (to bypass the proxy, add the store to NO_PROXY)")]
 pub(crate) struct ProxyError {
     pub(crate) proxy: Uri,
     /// Where the environment names it.

@@ -35,7 +35,7 @@ pub enum KeyError {
         key: String,
     },
     /// A control character, a backslash or U+FFFD.
-    #[error("object key {key:?} has the character {character:?}, which not every store keeps")]
+    #[error("object key {key:?} has the character {character:?}, which not every store supports")]
     Character {
         /// The string refused.
         key: String,

@@ -33,13 +33,20 @@ pub use directory::{DIRECTORY_RESERVE_PERCENT, DirectoryStore};
 pub use error::{ErrorClass, StoreError};
 pub use faulty::{Fault, FaultyStore, Operation};
 pub use gcs::{GcsConfig, GcsKey, GcsStore};
-pub use http::Timeouts;
+pub use http::StoreTimeouts;
 pub use key::{KeyError, ObjectKey};
 pub use lock::{ObjectLock, ObjectLockMode};
 pub use memory::MemoryStore;
 pub use object::{Checksum, ObjectBody, ObjectMeta, ObjectStream};
 pub use probe::{Creation, create_once, probe_conditional_create, probe_racing_creates};
 pub use retry::{RetryPolicy, retry, retry_through_outage};
-pub use s3::{Checksums, Credentials, ENVIRONMENT, S3Config, S3Store, ServerSideEncryption};
-pub use store::{ListCursor, ListPage, ListRequest, ListedObject, ObjectStore, Put, PutMode};
-pub use upload::{Part, PartReceipt, PendingUpload, Upload};
+pub use s3::{ENVIRONMENT, S3ChecksumMode, S3Config, S3Credentials, S3Store, ServerSideEncryption};
+pub use store::{ListCursor, ListPage, ListRequest, ListedObject, ObjectStore, PutMode, PutReceipt};
+pub use upload::{ObjectUpload, Part, PartReceipt, PendingUpload};
+
+// The names of release 0.1.0.
+#[doc(hidden)]
+pub use self::{
+    ObjectUpload as Upload, PutReceipt as Put, S3ChecksumMode as Checksums, S3Credentials as Credentials,
+    StoreTimeouts as Timeouts,
+};

@@ -13,8 +13,8 @@ use crate::error::StoreError;
 use crate::key::ObjectKey;
 use crate::listing::PageBuilder;
 use crate::object::{Checksum, ObjectMeta, ObjectStream};
-use crate::store::{ListPage, ListRequest, ObjectStore, Put, PutMode};
-use crate::upload::{Part, PartReceipt, PendingUpload, Upload, plan_whole};
+use crate::store::{ListPage, ListRequest, ObjectStore, PutMode, PutReceipt};
+use crate::upload::{ObjectUpload, Part, PartReceipt, PendingUpload, plan_whole};
 
 /// Body chunks are cut to this size, so that readers meet more than one.
 const CHUNK_BYTES: usize = 64 * 1024;
@@ -123,7 +123,7 @@ impl ObjectStore for MemoryStore {
         Ok(ObjectStream { meta, body: futures::stream::iter(chunks).boxed() })
     }
 
-    async fn put(&self, key: &ObjectKey, body: Bytes, mode: PutMode) -> Result<Put, StoreError> {
+    async fn put(&self, key: &ObjectKey, body: Bytes, mode: PutMode) -> Result<PutReceipt, StoreError> {
         let mut content = self.content();
         match mode {
             PutMode::CreateNew if content.objects.contains_key(key) => {
@@ -132,10 +132,10 @@ impl ObjectStore for MemoryStore {
             PutMode::CreateNew | PutMode::Overwrite => {}
         }
         let meta = content.insert(key.clone(), body, None);
-        Ok(Put { etag: meta.etag, size: meta.size })
+        Ok(PutReceipt { etag: meta.etag, size: meta.size })
     }
 
-    async fn begin_upload(&self, key: &ObjectKey) -> Result<Box<dyn Upload>, StoreError> {
+    async fn begin_upload(&self, key: &ObjectKey) -> Result<Box<dyn ObjectUpload>, StoreError> {
         let mut content = self.content();
         content.writes += 1;
         let id = content.writes;
@@ -203,7 +203,7 @@ impl MemoryUpload {
 }
 
 #[async_trait]
-impl Upload for MemoryUpload {
+impl ObjectUpload for MemoryUpload {
     fn pending(&self) -> PendingUpload {
         PendingUpload { key: self.key.clone(), upload_id: self.id.to_string(), initiated: Some(self.begun) }
     }

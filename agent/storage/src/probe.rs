@@ -12,13 +12,13 @@ use tokio_util::sync::CancellationToken;
 use crate::error::StoreError;
 use crate::key::ObjectKey;
 use crate::retry::{RetryPolicy, retry};
-use crate::store::{ObjectStore, Put, PutMode};
+use crate::store::{ObjectStore, PutMode, PutReceipt};
 
 /// How a create of exact bytes ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Creation {
     /// This call made the object.
-    Created(Put),
+    Created(PutReceipt),
     /// An object with these very bytes was there before: usually an earlier try of ours whose answer was lost.
     /// Callers for whom two writers of equal bytes differ must put a nonce into the bytes.
     AlreadySame,
@@ -124,7 +124,11 @@ pub async fn probe_racing_creates(store: &dyn ObjectStore, key: &ObjectKey) -> R
         }
         let winners = count_winners(store, &contended, round, &mut until).await?;
         if winners > 1 {
-            tracing::warn!(store = store.describe(), winners, "creators of one object race here");
+            tracing::warn!(
+                store = store.describe(),
+                winners,
+                "the store let several clients create the same object at once"
+            );
             let mark = ObjectKey::parse(RACE_LOST)?;
             store.put(&mark, Bytes::from_static(RACE_LOST_WORDS), PutMode::Overwrite).await?;
             store.erase(&contended).await?;
@@ -132,7 +136,7 @@ pub async fn probe_racing_creates(store: &dyn ObjectStore, key: &ObjectKey) -> R
         }
         // The store may still be busy with those who were not waited for; the next probe erases it first.
         if let Err(error) = store.erase(&contended).await {
-            tracing::debug!(%error, "what creators raced for stays until the next probe");
+            tracing::debug!(%error, "a test object could not be removed; the next probe removes it");
             break;
         }
     }

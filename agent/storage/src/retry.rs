@@ -128,7 +128,7 @@ fn given_up(description: &str, attempts: u32, deadline: Duration, last: Option<(
         last.unwrap_or_else(|| ("the store".to_owned(), format!("{description} got no answer in time")));
     StoreError::Unavailable {
         store,
-        words: format!("{words} (still so after {attempts} attempts within {} s)", deadline.as_secs()),
+        words: format!("{words} (after {attempts} attempts within {} s)", deadline.as_secs()),
     }
 }
 
@@ -174,7 +174,7 @@ mod tests {
             retry("putting", policy, &CancellationToken::new(), || async { Err(unavailable()) }).await;
         let error = result.unwrap_err();
         assert!(error.is_worth_retrying());
-        assert!(error.to_string().contains("connection refused (still so after"), "{error}");
+        assert!(error.to_string().contains("connection refused (after"), "{error}");
         assert!(started.elapsed() <= Duration::from_secs(20));
     }
 

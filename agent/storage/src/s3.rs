@@ -19,7 +19,7 @@ use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _};
 use jiff::Timestamp;
 
-pub use self::client::{Checksums, Credentials, ENVIRONMENT, S3Config, ServerSideEncryption};
+pub use self::client::{ENVIRONMENT, S3ChecksumMode, S3Config, S3Credentials, ServerSideEncryption};
 
 use self::answers::{ServerClock, encode_crc32, encode_md5, parse_checksum, parse_total_size, to_size, to_timestamp};
 use self::client::{S3Client, connect};
@@ -30,8 +30,8 @@ use crate::cloud::empty_rest;
 use crate::error::StoreError;
 use crate::key::ObjectKey;
 use crate::object::{ObjectMeta, ObjectStream};
-use crate::store::{ListCursor, ListPage, ListRequest, ListedObject, ObjectStore, Put, PutMode};
-use crate::upload::{PendingUpload, Upload};
+use crate::store::{ListCursor, ListPage, ListRequest, ListedObject, ObjectStore, PutMode, PutReceipt};
+use crate::upload::{ObjectUpload, PendingUpload};
 
 /// Bound on [`ObjectStore::list_uploads`].
 const MAX_LISTED_UPLOADS: usize = 10_000;
@@ -248,7 +248,7 @@ impl ObjectStore for S3Store {
         Ok(ObjectStream { meta, body })
     }
 
-    async fn put(&self, key: &ObjectKey, body: Bytes, mode: PutMode) -> Result<Put, StoreError> {
+    async fn put(&self, key: &ObjectKey, body: Bytes, mode: PutMode) -> Result<PutReceipt, StoreError> {
         let client = &self.client;
         let size = body.len() as u64;
         let crc32 = crc32fast::hash(&body);
@@ -282,10 +282,10 @@ impl ObjectStore for S3Store {
             call.send()
         });
         let answer = answer.await.map_err(|error| client.told.outcome(error, Some(key)))?;
-        Ok(Put { etag: answer.e_tag().map(str::to_owned), size })
+        Ok(PutReceipt { etag: answer.e_tag().map(str::to_owned), size })
     }
 
-    async fn begin_upload(&self, key: &ObjectKey) -> Result<Box<dyn Upload>, StoreError> {
+    async fn begin_upload(&self, key: &ObjectKey) -> Result<Box<dyn ObjectUpload>, StoreError> {
         Ok(Box::new(S3Upload::begin(self.clone(), key).await?))
     }
 
@@ -330,7 +330,13 @@ impl ObjectStore for S3Store {
         match self.remove_versions(key).await {
             Ok(true) => return Ok(()),
             Ok(false) => {}
-            Err(error) => tracing::debug!(%key, %error, "old versions are left to the rules of the bucket"),
+            Err(error) => {
+                tracing::debug!(
+                    %key,
+                    %error,
+                    "old versions could not be deleted, and are left to the bucket's lifecycle rules"
+                )
+            }
         }
         self.delete(key).await
     }
@@ -402,7 +408,7 @@ impl ObjectStore for S3Store {
             Err(error) if is_code(&error, "ObjectLockConfigurationNotFoundError") => {
                 Err(StoreError::InvalidConfiguration {
                     words: format!(
-                        "bucket {:?} was made without object lock: make one with it, or remove spec.s3.objectLock",
+                        "bucket {:?} was created without object lock: create one with it, or remove spec.s3.objectLock",
                         client.bucket
                     ),
                 })

@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use crate::error::StoreError;
 use crate::key::ObjectKey;
 use crate::object::{ObjectMeta, ObjectStream};
-use crate::upload::{PendingUpload, Upload};
+use crate::upload::{ObjectUpload, PendingUpload};
 
 /// What a put may do to an object of the same name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,7 +25,7 @@ pub enum PutMode {
 
 /// Receipt of a put.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Put {
+pub struct PutReceipt {
     /// As in [`ObjectMeta::etag`].
     pub etag: Option<String>,
     /// Bytes written.
@@ -104,10 +104,10 @@ pub trait ObjectStore: Send + Sync + Debug {
     async fn get_from(&self, key: &ObjectKey, offset: u64) -> Result<ObjectStream, StoreError>;
 
     /// Writes a whole object from memory.
-    async fn put(&self, key: &ObjectKey, body: Bytes, mode: PutMode) -> Result<Put, StoreError>;
+    async fn put(&self, key: &ObjectKey, body: Bytes, mode: PutMode) -> Result<PutReceipt, StoreError>;
 
-    /// Starts an upload in parts. Nothing is visible under the key before [`Upload::complete`] returned.
-    async fn begin_upload(&self, key: &ObjectKey) -> Result<Box<dyn Upload>, StoreError>;
+    /// Starts an upload in parts. Nothing is visible under the key before [`ObjectUpload::complete`] returned.
+    async fn begin_upload(&self, key: &ObjectKey) -> Result<Box<dyn ObjectUpload>, StoreError>;
 
     /// One page of names.
     async fn list(&self, request: &ListRequest) -> Result<ListPage, StoreError>;

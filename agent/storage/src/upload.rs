@@ -53,7 +53,7 @@ pub struct PendingUpload {
 /// An upload in progress. Dropping it leaves its parts with the store; they are found by
 /// [`crate::ObjectStore::list_uploads`].
 #[async_trait]
-pub trait Upload: Send + Sync + Debug {
+pub trait ObjectUpload: Send + Sync + Debug {
     /// The store's name for this upload, to abort it from elsewhere.
     fn pending(&self) -> PendingUpload;
 
@@ -106,7 +106,7 @@ impl WholeObject {
         }
         match &meta.checksum {
             Some(checksum) if !self.matches(checksum) => Err(format!(
-                "the store has checksum {checksum:?}, sent were CRC32 {:08x} and composite {:08x} of {} parts",
+                "the store has checksum {checksum:?}, but CRC32 {:08x} and composite {:08x} of {} parts were sent",
                 self.crc32,
                 self.composite,
                 self.parts.len()

@@ -229,7 +229,7 @@ async fn a_deletion_that_a_lock_forbids_is_told_as_one() {
     for store in stores {
         let error = store.delete(&key("held")).await.unwrap_err();
         assert_eq!(error.class(), ErrorClass::Held, "{error}");
-        assert!(error.to_string().starts_with("held is held by the store: "), "{error}");
+        assert!(error.to_string().starts_with("held is locked by the store against deletion: "), "{error}");
     }
     // A second create of what is locked finds it there.
     let error = google.put(&key("held"), Bytes::new(), PutMode::CreateNew).await.unwrap_err();

@@ -17,8 +17,8 @@ use bytes::Bytes;
 use front::{RequestJudge, RequestVerdict};
 use gateway::{S3Gateway, make_certificate, make_old_certificate, make_own_certificate};
 use lifeboat_storage::{
-    Checksums, ErrorClass, GcsConfig, GcsStore, ObjectKey, ObjectLock, ObjectLockMode, ObjectStore, Part, PutMode,
-    S3Config, S3Store, StoreError, Timeouts, conformance,
+    ErrorClass, GcsConfig, GcsStore, ObjectKey, ObjectLock, ObjectLockMode, ObjectStore, Part, PutMode, S3ChecksumMode,
+    S3Config, S3Store, StoreError, StoreTimeouts, conformance,
 };
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
@@ -27,7 +27,7 @@ fn key(text: &str) -> ObjectKey {
 }
 
 /// A store behind a front, over plain HTTP.
-async fn store_behind(gateway: &S3Gateway, judge: fn(&str) -> RequestVerdict, timeouts: Timeouts) -> S3Store {
+async fn store_behind(gateway: &S3Gateway, judge: fn(&str) -> RequestVerdict, timeouts: StoreTimeouts) -> S3Store {
     let (port, _) = front::start(gateway.port, Arc::new(judge)).await;
     let endpoint = Some(format!("http://127.0.0.1:{port}"));
     S3Store::connect(S3Config { endpoint, timeouts, ..gateway.config() }).await.unwrap()
@@ -47,7 +47,7 @@ async fn an_object_that_is_not_there_is_absent_although_the_store_refuses_to_say
              <Error><Code>AccessDenied</Code></Error>",
         )
     };
-    let store = store_behind(&gateway, judge, Timeouts::default()).await;
+    let store = store_behind(&gateway, judge, StoreTimeouts::default()).await;
     let body = Bytes::from_static(b"there");
     for there in ["hidden", "absent-minded"] {
         gateway.store().await.put(&key(there), body.clone(), PutMode::Overwrite).await.unwrap();
@@ -73,10 +73,10 @@ async fn a_store_that_refuses_checksum_headers_keeps_the_promises_without_them()
              <Error><Code>InvalidArgument</Code><Message>Unsupported header 'x-amz-checksum-crc32'</Message></Error>",
         )
     };
-    let store = store_behind(&gateway, judge, Timeouts::default()).await;
+    let store = store_behind(&gateway, judge, StoreTimeouts::default()).await;
     conformance::run(&store).await.unwrap();
     // The first call may be any.
-    let store = store_behind(&gateway, judge, Timeouts::default()).await;
+    let store = store_behind(&gateway, judge, StoreTimeouts::default()).await;
     assert!(matches!(store.head(&key("absent")).await, Err(StoreError::NotFound { .. })));
 }
 
@@ -93,7 +93,7 @@ async fn a_store_that_never_sees_checksum_headers_keeps_the_promises_without_the
              <Error><Code>SignatureDoesNotMatch</Code></Error>",
         )
     };
-    conformance::run(&store_behind(&gateway, judge, Timeouts::default()).await).await.unwrap();
+    conformance::run(&store_behind(&gateway, judge, StoreTimeouts::default()).await).await.unwrap();
 }
 
 /// As IBM's and B2 answer: AWS takes a checksum for it.
@@ -142,7 +142,7 @@ async fn what_comes_without_checksum_comes_with_its_md5() {
     };
     let (port, _) = front::start(gateway.port, Arc::new(judge)).await;
     let endpoint = Some(format!("http://127.0.0.1:{port}"));
-    let config = S3Config { checksums: Checksums::WhenRequired, endpoint, ..gateway.config() };
+    let config = S3Config { checksums: S3ChecksumMode::WhenRequired, endpoint, ..gateway.config() };
     conformance::run(&S3Store::connect(config).await.unwrap()).await.unwrap();
 }
 
@@ -251,7 +251,7 @@ async fn a_storage_class_is_for_archives_alone() {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_went_without_checksum_and_arrived_changed_is_found_by_reading_it_back() {
     let gateway = S3Gateway::start();
-    let config = S3Config { checksums: Checksums::WhenRequired, ..gateway.config() };
+    let config = S3Config { checksums: S3ChecksumMode::WhenRequired, ..gateway.config() };
     let store = S3Store::connect(config).await.unwrap();
     let upload = store.begin_upload(&key("data")).await.unwrap();
     let (sent, kept) = (b"what was sent", b"what was kept");
@@ -280,7 +280,7 @@ fn replace_content(directory: &Path, from: &[u8], to: &[u8]) -> usize {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_slow_line_takes_its_time_and_a_dead_one_does_not() {
     let gateway = S3Gateway::start();
-    let timeouts = Timeouts { data: Duration::from_secs(3), ..Timeouts::default() };
+    let timeouts = StoreTimeouts { data: Duration::from_secs(3), ..StoreTimeouts::default() };
     let slow: fn(&str) -> RequestVerdict =
         |head| if head.starts_with("put") { RequestVerdict::Slow(700 << 10) } else { RequestVerdict::Pass };
     let store = store_behind(&gateway, slow, timeouts).await;

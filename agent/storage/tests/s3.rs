@@ -11,8 +11,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use gateway::{BUCKET, S3Gateway, SECRET_KEY, curl, make_certificate, spawn};
 use lifeboat_storage::{
-    Checksum, Checksums, ErrorClass, ListRequest, ObjectKey, ObjectLock, ObjectLockMode, ObjectStore, Part, PutMode,
-    RetryPolicy, S3Config, S3Store, StoreError, conformance, probe_racing_creates, retry,
+    Checksum, ErrorClass, ListRequest, ObjectKey, ObjectLock, ObjectLockMode, ObjectStore, Part, PutMode, RetryPolicy,
+    S3ChecksumMode, S3Config, S3Store, StoreError, conformance, probe_racing_creates, retry,
 };
 use tokio_util::sync::CancellationToken;
 
@@ -62,7 +62,7 @@ async fn the_promises_hold_over_tls_with_unsigned_payloads() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_promises_hold_without_checksums_and_without_a_prefix() {
     let gateway = S3Gateway::start();
-    let config = S3Config { checksums: Checksums::WhenRequired, prefix: String::new(), ..gateway.config() };
+    let config = S3Config { checksums: S3ChecksumMode::WhenRequired, prefix: String::new(), ..gateway.config() };
     conformance::run(&S3Store::connect(config).await.unwrap()).await.unwrap();
 }
 
@@ -101,7 +101,7 @@ async fn an_untrusted_certificate_is_permanent_and_names_the_bundle() {
     let another = S3Config { ca_bundle_pem: Some(make_certificate().authority), ..gateway.config() };
     assert_all(&refusals(another).await, ErrorClass::Refused, &["not trusted", "caBundleRef"]);
     let by_name = S3Config { endpoint: Some(format!("https://localhost:{}", gateway.port)), ..gateway.config() };
-    assert_all(&refusals(by_name).await, ErrorClass::Refused, &["not trusted", "localhost", "names this host"]);
+    assert_all(&refusals(by_name).await, ErrorClass::Refused, &["not trusted", "localhost", "names the store's host"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

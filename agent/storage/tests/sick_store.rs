@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use lifeboat_storage::{
-    Credentials, ErrorClass, ListRequest, ObjectKey, ObjectMeta, ObjectStore, Part, PutMode, S3Config, S3Store,
-    StoreError, Timeouts,
+    ErrorClass, ListRequest, ObjectKey, ObjectMeta, ObjectStore, Part, PutMode, S3Config, S3Credentials, S3Store,
+    StoreError, StoreTimeouts,
 };
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
@@ -72,12 +72,12 @@ async fn ill_store(ill: BrokenServer) -> (S3Store, Arc<AtomicUsize>) {
         bucket: "backups".into(),
         endpoint: Some(endpoint),
         force_path_style: true,
-        credentials: Some(Credentials {
+        credentials: Some(S3Credentials {
             access_key_id: "id".into(),
             secret_access_key: "secret".into(),
             session_token: None,
         }),
-        timeouts: Timeouts {
+        timeouts: StoreTimeouts {
             connect: Duration::from_secs(1),
             small: Duration::from_secs(1),
             data: Duration::from_secs(1),

@@ -100,7 +100,7 @@ fn able_agents(members: &[TrackedAgent], owners: Option<&[String]>) -> BTreeSet<
 
 /// What to say where [`choose_opening_agent`] finds none.
 pub(crate) const NO_OPENING_AGENT: &str =
-    "no agent can open backups: set agent.restore.enabled in the chart's values, and see that the agents run";
+    "no agent can open backups: set agent.restore.enabled in the chart's values, and check that the agents run";
 
 /// Chooses an agent that opens backups: rather not the leader's, which has more to do, and rather not `previous`.
 pub(crate) fn choose_opening_agent(members: &[TrackedAgent], previous: Option<&NodeName>) -> Option<NodeName> {
@@ -172,7 +172,8 @@ fn preference(seen: &TrackedAgent, wanted: &NodeCriteria<'_>) -> NodePreference 
 fn no_node<'a>(candidates: impl Iterator<Item = &'a TrackedAgent>, wanted: &NodeCriteria<'_>) -> String {
     let NodeCriteria { pinned, owners, policy: _, failed_last: _, spool: _, busy: _, last_used: _ } = wanted;
     let no_owner = || {
-        "its host is not among those that may write in the location yet; the next probe of the location adds it"
+        "this master is not yet an owner of the location, so it may not write there; the next probe of the location \
+         adds it"
             .to_owned()
     };
     let hindrance = |seen| member_obstacle(seen).or_else(|| (!may_write(seen, *owners)).then(no_owner));
@@ -188,12 +189,10 @@ fn no_node<'a>(candidates: impl Iterator<Item = &'a TrackedAgent>, wanted: &Node
         }
         (false, None) => format!("no etcd member can be backed up; {}", words.join("; ")),
         (true, Some(node)) => format!(
-            "node {node}, which spec.source.nodeName asks for, has no EtcdMember: is it a control-plane node, and does \
-             its agent run?"
+            "node {node}, which spec.source.nodeName asks for, has no EtcdMember: is it a master, and does its agent \
+             run?"
         ),
-        (true, None) => {
-            "no agent has reported an etcd member yet: do the agents run on the control-plane nodes?".to_owned()
-        }
+        (true, None) => "no agent has reported an etcd member yet: do the agents run on the masters?".to_owned(),
     }
 }
 

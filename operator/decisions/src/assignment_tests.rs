@@ -209,7 +209,7 @@ fn owners_of_a_location_come_before_all_others_and_alone_write_in_it() {
     assert_eq!(node(&["h1"], None).as_deref(), Ok("m1"));
     for (hosts, pinned) in [(&["gone"][..], None), (&["h1"], Some("m0")), (&["h1"], Some("m2"))] {
         let words = node(hosts, pinned).unwrap_err();
-        assert!(words.contains("may write in the location"), "{words}");
+        assert!(words.contains("not yet an owner of the location"), "{words}");
     }
 }
 

@@ -147,9 +147,9 @@ impl<'o> BackupEvaluation<'o> {
             return self.fail(Reason::ArchiveMissing, words);
         }
         if catalog::copied_record(backup).is_some() {
-            let words = "Velero restored this record without its status (label velero.io/restore-name), and an old \
-                         name must not get a new backup: the archive is shown by a record of its own; to back up \
-                         now, create an EtcdBackup without that label";
+            let words = "Velero restored this EtcdBackup without its status (label velero.io/restore-name), so it is \
+                 not run again; its archive is listed as a separate EtcdBackup. To back up now, create an EtcdBackup \
+                 without that label";
             return self.fail(Reason::Interrupted, words.to_owned());
         }
         self.fix_id();
@@ -158,13 +158,13 @@ impl<'o> BackupEvaluation<'o> {
         }
         if let Some(restored) = self.rewound() {
             let words = format!(
-                "the cluster was restored at {restored}, when this run was not over; whatever it stored is shown by a \
-                 record of its own"
+                "the cluster was restored at {restored}, before this backup had finished; if it stored an archive, \
+                 that is listed as a separate EtcdBackup"
             );
             return self.fail(Reason::Interrupted, words);
         }
         if let Some(other) = self.superseded_by() {
-            return self.fail(Reason::Superseded, format!("{other}, a run of a later slot, took its place"));
+            return self.fail(Reason::Superseded, format!("{other}, a later run of the schedule, replaced it"));
         }
         self.run()
     }
@@ -251,7 +251,7 @@ impl<'o> BackupEvaluation<'o> {
             let message = if failed == 1 {
                 error.message.clone()
             } else {
-                format!("{failed} tries failed; the last: {}", error.message)
+                format!("{failed} attempts failed; the last: {}", error.message)
             };
             self.fail(error.reason(), message)
         })
@@ -338,9 +338,9 @@ impl<'o> BackupEvaluation<'o> {
     /// What the agent on a node is at, by the stage it tells; ones that this version does not know are about etcd.
     fn doing(&self, node_name: &NodeName) -> String {
         match self.status.execution.as_ref().and_then(|execution| execution.stage.as_deref()) {
-            Some("Waiting") => format!("waits for another backup on {node_name} to end"),
-            Some("Preparing") => format!("the agent on {node_name} looks at location and etcd"),
-            Some("Uploading") => format!("etcd on {node_name} was read; the store takes the rest of the archive"),
+            Some("Waiting") => format!("waits for another backup on {node_name} to finish"),
+            Some("Preparing") => format!("the agent on {node_name} is checking the location and etcd"),
+            Some("Uploading") => format!("etcd on {node_name} was read; the rest of the archive is being uploaded"),
             Some("Publishing") => format!("etcd on {node_name} was read; the manifest is being written"),
             Some(_) | None => format!("etcd on {node_name} is being backed up"),
         }
@@ -383,7 +383,7 @@ impl<'o> BackupEvaluation<'o> {
             self.status.attempts.last().zip(retry_time(&self.status, self.now)).filter(|(_, time)| *time > self.now)
         {
             let words = format!(
-                "attempt {} on {} failed: {}; the next follows",
+                "attempt {} on {} failed: {}; another attempt follows",
                 last.attempt, last.node_name, last.error.message
             );
             return BackupTransition::Waits {
@@ -463,7 +463,9 @@ impl<'o> BackupEvaluation<'o> {
             (None, None) => BackupTransition::Waits {
                 outcome: ReadyState::waiting(
                     Reason::Pending,
-                    format!("waits for a listing of location {place}, every ten minutes, to find the archive {id}"),
+                    format!(
+                        "waits for the next listing of location {place} (every ten minutes) to find the archive {id}"
+                    ),
                 ),
                 phase: "Importing",
                 look_again: Timestamp::MAX,
@@ -477,7 +479,7 @@ impl<'o> BackupEvaluation<'o> {
         archive::copy_facts(&mut self.status, facts);
         // Of imports the location tells, once for all that a listing found.
         if catalog::imported_id(&self.observed.backup).is_none() {
-            self.events.push(EventDraft::new(EventReason::BackupSucceeded, archive::words(&self.status)));
+            self.events.push(EventDraft::new(EventReason::BackupSucceeded, archive::describe(&self.status)));
         }
         BackupTransition::Completes { pin }
     }
@@ -496,7 +498,7 @@ impl<'o> BackupEvaluation<'o> {
         let (shown, phase, look_again) = match next {
             BackupTransition::Waits { outcome, phase, look_again } => (outcome.shown(), phase, Some(look_again)),
             BackupTransition::Completes { pin } => {
-                let mut shown = archive::shown(&observed.backup, &status);
+                let mut shown = archive::conditions(&observed.backup, &status);
                 shown.extend(pin.and_then(|pin| finished::shown_pin(&pin, finished::PinSource::Bucket)));
                 (shown, "Complete", None)
             }

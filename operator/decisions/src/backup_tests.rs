@@ -43,7 +43,7 @@ fn only_a_later_run_that_is_due_takes_a_place_and_only_where_the_schedule_says_s
     let mut run = observed(backup(json!({})));
     supersede(&mut run, "later");
     run.later_runs.push((at(5), "newest".to_owned()));
-    assert!(failed(&run).unwrap().starts_with("newest, a run of a later slot"));
+    assert!(failed(&run).unwrap().starts_with("newest, a later run of the schedule"));
     run.concurrency = Some(ConcurrencyPolicy::Forbid);
     assert_eq!(failed(&run), None);
     run.concurrency = Some(ConcurrencyPolicy::Replace);
@@ -231,7 +231,9 @@ fn waiting_for_a_turn_is_no_part_of_the_duration_and_failed_tries_are() {
 
 #[test]
 fn the_words_at_the_deadline_tell_a_slow_store_from_a_slow_etcd() {
-    for (stage, words) in [("Reading", "etcd on m1 is being backed up"), ("Uploading", "the store takes the rest")] {
+    for (stage, words) in
+        [("Reading", "etcd on m1 is being backed up"), ("Uploading", "the rest of the archive is being uploaded")]
+    {
         let mut run = observed(backup(json!({"spec": {"limits": {"timeoutSeconds": 60}}})));
         step(&mut run, 0);
         agent_says(&mut run, None);
@@ -383,7 +385,7 @@ fn every_situation_looks_as_the_table_says() {
     let mut unprobed = observed(backup(json!({})));
     unprobed.location = seen(location(json!({})));
     step(&mut unprobed, 0);
-    assert_shown(&object(&unprobed), ExpectedReady::Unknown("Pending"), "tried out");
+    assert_shown(&object(&unprobed), ExpectedReady::Unknown("Pending"), "first probe");
     step(&mut unprobed, 60);
     assert_shown(&object(&unprobed), ExpectedReady::Unknown("Pending"), "m1");
 
@@ -517,7 +519,7 @@ fn no_run_is_started_for_an_archive_found_in_the_bucket() {
 fn a_record_that_only_calls_itself_imported_fails() {
     let mut nonsense = record_of("yes");
     assert_eq!(step(&mut nonsense, 0), ["BackupFailed"]);
-    assert_shown(&object(&nonsense), ExpectedReady::Failed("ArchiveMissing"), "no backupId");
+    assert_shown(&object(&nonsense), ExpectedReady::Failed("ArchiveMissing"), "not a backupId");
     let mut nothing = record_of(FOUND);
     step(&mut nothing, 0);
     nothing.sighting = ArchiveObservation::Missing;

@@ -49,7 +49,6 @@ pub enum NotReadyStatus {
 pub enum ReadyState {
     /// As its spec says: Ready alone.
     Current {
-        /// Why.
         reason: ReadyReason,
         /// The words for people.
         message: String,
@@ -58,14 +57,12 @@ pub enum ReadyState {
     InProgress {
         /// What Ready says meanwhile.
         ready: NotReadyStatus,
-        /// Why.
         reason: Reason,
         /// The words for people.
         message: String,
     },
     /// Somebody must do something: Stalled too.
     Failed {
-        /// Why.
         reason: Reason,
         /// The words for people.
         message: String,

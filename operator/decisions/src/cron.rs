@@ -32,7 +32,7 @@ pub enum CronScheduleError {
     /// Runs at a distance from the last one have no times that anybody could expect them at.
     #[error(
         "schedule {expression:?}: @every is not supported, because its times would depend on when the schedule was \
-         made; write times of the clock, such as {instead:?}"
+         made; write fixed times, such as {instead:?}"
     )]
     Every {
         /// What was written.
@@ -53,8 +53,8 @@ pub enum CronScheduleError {
     },
     /// No nickname of this name.
     #[error(
-        "schedule {0:?} is no known nickname: use @hourly, @daily, @midnight, @weekly, @monthly, @yearly, @annually, \
-         or five fields"
+        "schedule {0:?} is not a known shorthand: use @hourly, @daily, @midnight, @weekly, @monthly, @yearly, \
+         @annually, or five fields"
     )]
     Nickname(String),
     /// A field is wrong.
@@ -139,7 +139,7 @@ impl CronSchedule {
     /// Reads an expression and a zone.
     pub fn parse(expression: &str, zone_name: &str) -> Result<Self, CronScheduleError> {
         let (cron, words) = parse_expression(expression)?;
-        let unknown = |_| CronScheduleError::Zone { zone: zone_name.to_owned(), instead: advice::zone(zone_name) };
+        let unknown = |_| CronScheduleError::Zone { zone: zone_name.to_owned(), instead: advice::for_zone(zone_name) };
         let zone = jiff::tz::db().get(zone_name).map_err(unknown)?;
         let names_every_hour = (0..24).all(|hour| cron.pattern.hour_match(hour).unwrap_or(false));
         let schedule = Self { cron, words, zone, zone_name: zone_name.to_owned(), names_every_hour };
@@ -261,7 +261,7 @@ fn parse_expression(expression: &str) -> Result<(Cron, String), CronScheduleErro
     }
     let nickname = trimmed.to_ascii_lowercase();
     if let Some(span) = nickname.strip_prefix("@every") {
-        return Err(CronScheduleError::Every { expression: written(), instead: advice::every(span.trim()) });
+        return Err(CronScheduleError::Every { expression: written(), instead: advice::for_every(span.trim()) });
     }
     let meaning = NICKNAMES.iter().find(|(name, _)| *name == nickname).map(|(_, meaning)| *meaning);
     if meaning.is_none() && trimmed.starts_with('@') {
@@ -289,7 +289,7 @@ fn parse_expression(expression: &str) -> Result<(Cron, String), CronScheduleErro
                 expression: written(),
                 field: FIELDS[index],
                 token: tokens[index].to_owned(),
-                words: advice::field(index, tokens[index]).unwrap_or_else(|| error.to_string()),
+                words: advice::for_field(index, tokens[index]).unwrap_or_else(|| error.to_string()),
             },
             None => CronScheduleError::Whole { expression: written(), words: error.to_string() },
         }

@@ -114,7 +114,7 @@ pub fn decide_location(observed: &ObservedLocation, now: Timestamp) -> LocationD
     });
     status.assignment = assignment.or(status.assignment);
     let unanswered = verdict::unanswered_tasks(status.assignment.as_ref(), before.execution.as_ref());
-    let verdict = unanswered_words(has_agent, unanswered).map_or(judged, LocationHealth::unheard);
+    let verdict = unanswered_words(has_agent, unanswered).map_or(judged, LocationHealth::without_answer);
     let unready_since = unready_since(&before.conditions, now);
     let notes = remarks(&location.spec, &status, former_schedules);
     let shown = verdict.shown(unready_since, now, status.catalog.as_ref(), &notes);
@@ -156,10 +156,10 @@ fn remarks(
     let is_read_only = spec.access_mode == AccessMode::ReadOnly;
     let notes = [
         must_be_retrieved.then(|| {
-            "archives of this spec.s3.storageClass can be restored only hours after they were retrieved".to_owned()
+            "archives in this spec.s3.storageClass must be retrieved first, which delays a restore by hours".to_owned()
         }),
         keeps_versions.then(|| {
-            "the bucket keeps versions: deleted backups take room until a lifecycle rule removes old versions"
+            "the bucket keeps versions: deleted backups take space until a lifecycle rule removes old versions"
                 .to_owned()
         }),
         if is_read_only { None } else { listing::former_schedules_note(former) },
@@ -220,11 +220,15 @@ fn note_endpoint(status: &mut EtcdBackupLocationStatus, spec: &EtcdBackupLocatio
 /// Why nothing can be heard of the location, where that is so.
 fn unanswered_words(has_agent: bool, unanswered: i32) -> Option<String> {
     if !has_agent {
-        let words = "no agent is there to try the location out: do the agents run on the control-plane nodes?";
+        let words = "no agent is available to probe the location: do the agents run on the masters?";
         return Some(words.to_owned());
     }
-    (unanswered >= UNANSWERED)
-        .then(|| format!("the last {UNANSWERED} questions and more were not answered: see the logs of the agents"))
+    (unanswered >= UNANSWERED).then(|| {
+        format!(
+            "the agents did not answer the last {UNANSWERED} or more requests to probe or list the location: see the \
+             logs of the agents"
+        )
+    })
 }
 
 /// The newest answer that is still there to read, of the current task or of the one before it; only if it is to this

@@ -26,7 +26,7 @@ fn archives_of_schedules_that_are_no_more_are_told_of() {
     assert_shown(
         &object(&bucket),
         ExpectedReady::Current("Accepted"),
-        "archives of schedules that are no more: 42 (nightly, weekly)",
+        "archives of deleted schedules: 42 (nightly, weekly)",
     );
     assert_shown(&object(&bucket), ExpectedReady::Current("Accepted"), "backup retention --schedule nightly");
 }
@@ -112,7 +112,7 @@ fn status_of(observed: &ObservedLocation, type_: &str) -> String {
 fn a_location_is_probed_at_once_and_then_every_five_minutes_by_the_agents_in_turn() {
     let mut bucket = observed(json!({}));
     let decision = step(&mut bucket, 0);
-    assert_shown(&object(&bucket), ExpectedReady::Unknown("Pending"), "tried out");
+    assert_shown(&object(&bucket), ExpectedReady::Unknown("Pending"), "being probed");
     assert_eq!(decision.status.provider.as_deref(), Some("S3"));
     assert_eq!(attempt(&bucket), ("m0".into(), 1));
     agent_says(&mut bucket, 2, Some(good()));
@@ -567,7 +567,7 @@ fn a_silent_agent_is_passed_over_and_unanswered_probes_make_the_location_unknown
         assert_eq!(attempt(&bucket).0, expected);
     }
     step(&mut bucket, second + 1);
-    assert_shown(&object(&bucket), ExpectedReady::Unknown("AgentUnavailable"), "not answered");
+    assert_shown(&object(&bucket), ExpectedReady::Unknown("AgentUnavailable"), "did not answer");
     agent_says(&mut bucket, second + 2, Some(good()));
     step(&mut bucket, second + 3);
     assert_shown(&object(&bucket), ExpectedReady::Current("Accepted"), "");
@@ -583,7 +583,7 @@ fn a_changed_spec_is_probed_at_once_and_old_answers_count_no_more() {
     bucket.location.metadata.generation = Some(2);
     step(&mut bucket, 3);
     assert_eq!(attempt(&bucket).1, 2);
-    assert_shown(&object(&bucket), ExpectedReady::Unknown("Pending"), "tried out");
+    assert_shown(&object(&bucket), ExpectedReady::Unknown("Pending"), "being probed");
     // Changed again while that probe is under way: the agent may have read either spec.
     bucket.location.metadata.generation = Some(3);
     step(&mut bucket, 4);

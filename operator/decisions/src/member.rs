@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use lifeboat_crds::member::{Agreement, Divergence};
+use lifeboat_crds::member::{MemberAgreement, MemberDivergence};
 use lifeboat_crds::{Condition, EtcdMember, Reason};
 
 use crate::conditions::{ReadyReason, ReadyState, merge_conditions};
@@ -14,7 +14,7 @@ use crate::{SILENCE, TrackedAgent};
 pub struct ObservedMember {
     pub seen: TrackedAgent,
     /// What every master's agent found when it last found the members equal.
-    pub agreements: Vec<Agreement>,
+    pub agreements: Vec<MemberAgreement>,
 }
 
 /// The operator's part of a member's status.
@@ -40,7 +40,7 @@ pub fn decide_member(observed: &ObservedMember, now: Timestamp) -> MemberDecisio
     MemberDecision { conditions, observed_generation: generation, requeue_after }
 }
 
-fn judge(member: &EtcdMember, unchanged_for: Duration, agreements: &[Agreement]) -> ReadyState {
+fn judge(member: &EtcdMember, unchanged_for: Duration, agreements: &[MemberAgreement]) -> ReadyState {
     let node = member.metadata.name.as_deref().unwrap_or_default();
     let facts = member.status.as_ref().map(|status| &status.facts);
     let Some(facts) = facts.filter(|facts| facts.heartbeat_time.is_some()) else {
@@ -48,7 +48,8 @@ fn judge(member: &EtcdMember, unchanged_for: Duration, agreements: &[Agreement])
     };
     if unchanged_for >= SILENCE {
         let words = format!(
-            "the agent on {node} has been silent for more than {} s: is the node up, and does its agent's pod run?",
+            "the agent on {node} has been silent for more than {} s: is that master up, and is its agent's pod \
+             running?",
             SILENCE.as_secs()
         );
         return ReadyState::waiting(Reason::AgentUnavailable, words);
@@ -56,12 +57,14 @@ fn judge(member: &EtcdMember, unchanged_for: Duration, agreements: &[Agreement])
     if let Some(problem) = &facts.problem {
         return ReadyState::troubled(Reason::NoHealthyMember, format!("etcd on {node} cannot be backed up: {problem}"));
     }
-    let is_over = |divergence: &Divergence| agreements.iter().any(|agreement| agreement.is_after(divergence));
-    if let Some(Divergence { revision, members, time }) = facts.divergence.as_ref().filter(|found| !is_over(found)) {
+    let is_over = |divergence: &MemberDivergence| agreements.iter().any(|agreement| agreement.is_after(divergence));
+    if let Some(MemberDivergence { revision, members, time }) =
+        facts.divergence.as_ref().filter(|found| !is_over(found))
+    {
         let words = format!(
             "members of etcd hold different data at revision {revision}: {}; seen at {} by the agent on {node}. \
-             Compare `etcdctl endpoint hashkv --cluster`, find out which members are right, and make the others \
-             anew, one at a time; a backup with verification Members that finds them equal takes this away",
+             Compare `etcdctl endpoint hashkv --cluster`, find out which members are right, and re-initialise the \
+             others, one at a time. This clears once a backup with verification Members finds them equal",
             members.join(", "),
             time.0,
         );
@@ -87,7 +90,7 @@ fn healthy_words(node: &str, alarms: &[String], errors: &[String]) -> String {
         words += &format!(", but has raised the alarm {}: see docs/how-to/alarms.md", alarms.join(", "));
     }
     if !errors.is_empty() {
-        words += &format!("; it says of itself: {}", errors.join("; "));
+        words += &format!("; etcd reports: {}", errors.join("; "));
     }
     words
 }
@@ -102,7 +105,7 @@ mod tests {
         judged_among(facts, silent, Vec::new())
     }
 
-    fn judged_among(facts: serde_json::Value, silent: u64, agreements: Vec<Agreement>) -> serde_json::Value {
+    fn judged_among(facts: serde_json::Value, silent: u64, agreements: Vec<MemberAgreement>) -> serde_json::Value {
         let mut seen = member("m1", facts);
         seen.unchanged_for = Duration::from_secs(silent);
         let decision = decide_member(&ObservedMember { seen, agreements }, at(100));

@@ -40,7 +40,7 @@ fn words(verdicts: &[RetentionDecision]) -> Vec<String> {
     verdicts
         .iter()
         .map(|verdict| {
-            let reasons: Vec<String> = verdict.reasons.iter().map(RetentionReason::stable).collect();
+            let reasons: Vec<String> = verdict.reasons.iter().map(RetentionReason::status_text).collect();
             format!("{}{}", if verdict.is_keep() { "" } else { "-" }, reasons.join("; "))
         })
         .collect()
@@ -74,8 +74,8 @@ fn each_reason_is_given_and_copies_count_as_one() {
             "yearly 2025",
         ]
     );
-    assert_eq!(verdicts[3].reasons[0].ranked(), "daily 2 of 2");
-    assert_eq!(verdicts[0].reasons[0].ranked(), "last 1 of 2");
+    assert_eq!(verdicts[3].reasons[0].table_text(), "daily 2 of 2");
+    assert_eq!(verdicts[0].reasons[0].table_text(), "last 1 of 2");
 }
 
 #[test]
@@ -322,11 +322,11 @@ proptest! {
     fn once_carried_out_nothing_more_goes_and_no_reason_changes(case in any_case()) {
         let before: BTreeMap<String, Vec<String>> = case.holdings.iter().zip(case.verdicts())
             .map(|(holding, verdict)| (holding.name.clone(),
-                verdict.reasons.iter().map(RetentionReason::stable).collect())).collect();
+                verdict.reasons.iter().map(RetentionReason::status_text).collect())).collect();
         let after = case.carried_out();
         for (holding, verdict) in after.holdings.iter().zip(after.verdicts()) {
             prop_assert!(verdict.is_keep(), "{:?}", holding);
-            let reasons: Vec<String> = verdict.reasons.iter().map(RetentionReason::stable).collect();
+            let reasons: Vec<String> = verdict.reasons.iter().map(RetentionReason::status_text).collect();
             prop_assert_eq!(&reasons, &before[&holding.name]);
         }
     }

@@ -90,13 +90,13 @@ pub fn decide_schedule(observed: &ObservedSchedule<'_>, now: Timestamp) -> Sched
         .then(|| condition_since(&before.conditions, ConditionType::Ready, ConditionStatus::True).unwrap_or(now));
     let due = match &parsed {
         Ok(cron) if ready_state::may_run(schedule, location) => runs_due(observed, cron, ready_since, now),
-        Ok(_) | Err(_) => DueRuns::nothing(observed, now),
+        Ok(_) | Err(_) => DueRuns::none_due(observed, now),
     };
     let (outcome, due) = match refusal.as_ref().filter(|_| !due.create.is_empty()) {
         // What was due still is.
         Some(words) => {
             let words = format!("no backup can be made: {words}");
-            let due = DueRuns { is_held: true, ..DueRuns::nothing(observed, now) };
+            let due = DueRuns { is_held: true, ..DueRuns::none_due(observed, now) };
             (ReadyState::troubled(Reason::WriteRefused, words), due)
         }
         None => {
@@ -154,7 +154,7 @@ pub fn show_leaderless(schedule: &EtcdBackupSchedule, words: &str, now: Timestam
     let kept = before.conditions.iter().filter_map(ConditionDraft::of_condition);
     let mut shown: Vec<ConditionDraft> =
         kept.filter(|shown| ![Ready, Reconciling, Stalled].contains(&shown.type_)).collect();
-    let words = format!("no operator can lead, so no backup is made: {words}");
+    let words = format!("no operator can lead (take the leader lease), so no backup is made: {words}");
     shown.extend(ReadyState::troubled(Reason::WriteRefused, words).shown());
     let generation = schedule.metadata.generation.unwrap_or(0);
     let conditions = merge_conditions(&before.conditions, &shown, generation, now);
@@ -276,7 +276,7 @@ impl ObjectiveStatus {
                 format!("the last success is older than {limit}"),
             ),
             (None, false) => {
-                let words = format!("no success since the schedule was created, which is longer ago than {limit}");
+                let words = format!("no backup has succeeded since the schedule was created, more than {limit} ago");
                 ConditionDraft::new(type_, false, Reason::DeadlineExceeded, words)
             }
         };

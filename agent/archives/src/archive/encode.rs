@@ -29,14 +29,13 @@ pub enum EncodeError {
     #[error(transparent)]
     Spool(#[from] SpoolError),
     /// The compressor failed, or the stream was not as long as announced.
-    #[error("compressing the snapshot: {0}")]
+    #[error("the snapshot could not be compressed: {0}")]
     Compress(#[source] io::Error),
 }
 
 /// How a snapshot is packed.
 #[derive(Clone, Debug)]
 pub struct PackingOptions {
-    /// zstd's level.
     pub zstd_level: i32,
     /// To whom it is encrypted; nobody where everybody may read it.
     pub recipients: Option<AgeRecipients>,
@@ -150,7 +149,7 @@ mod tests {
     use tokio::time::Instant;
     use tokio_util::sync::CancellationToken;
 
-    use lifeboat_crds::location::Encryption;
+    use lifeboat_crds::location::EncryptionSpec;
 
     use super::super::encryption::parse_recipients;
     use super::super::spool::open_spool;
@@ -219,7 +218,7 @@ mod tests {
     #[tokio::test]
     async fn with_recipients_the_frame_is_inside_of_age() {
         let key = age::pq::Identity::generate();
-        let encryption = Encryption { recipients: vec![key.to_public().to_string()] };
+        let encryption = EncryptionSpec { recipients: vec![key.to_public().to_string()] };
         let noise: Vec<u8> = (0..20 << 20).map(|_| rand::random()).collect();
         let recipients = parse_recipients(&encryption).unwrap();
         let (result, stored) = encoded(&noise, noise.len() as u64, Some(recipients)).await;

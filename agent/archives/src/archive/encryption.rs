@@ -9,7 +9,7 @@ use std::io::{self, Read, Write};
 
 use age::stream::{StreamReader, StreamWriter};
 use age::{pq, x25519};
-use lifeboat_crds::location::Encryption;
+use lifeboat_crds::location::EncryptionSpec;
 use lifeboat_master::host::encoding::decode_text;
 use zeroize::Zeroizing;
 
@@ -27,7 +27,7 @@ const SHOWN: usize = 64;
 pub enum RecipientError {
     /// A text that is no recipient.
     #[error(
-        "spec.encryption.recipients[{index}] ({shown}) is no age recipient ({words}): give the public key that \
+        "spec.encryption.recipients[{index}] ({shown}) is not an age recipient ({words}): give the public key that \
          age-keygen prints, age1…"
     )]
     NotOne {
@@ -40,8 +40,8 @@ pub enum RecipientError {
     },
     /// age lets nobody weaken a file for recipients who want more.
     #[error(
-        "spec.encryption.recipients has post-quantum keys (age1pq1…) and others (age1…), and one archive cannot be \
-         encrypted to both: make all of one kind, by `age-keygen -pq` for age1pq1…"
+        "spec.encryption.recipients mixes post-quantum keys (age1pq1…) and classic keys (age1…), and an archive \
+         cannot be encrypted to both: use keys of one kind; `age-keygen -pq` makes an age1pq1… key"
     )]
     Mixed,
     #[error("spec.encryption.recipients is empty: name at least one age recipient, or remove spec.encryption")]
@@ -53,18 +53,18 @@ pub enum RecipientError {
 pub enum AgeIdentityError {
     /// A line that is no key. The line is not repeated.
     #[error(
-        "line {line} is no age identity of the kinds AGE-SECRET-KEY-1… and AGE-SECRET-KEY-PQ-1…: the file is the one \
-         that age-keygen wrote; a key under a passphrase or of a plugin works with the tool age alone"
+        "line {line} holds no age identity (AGE-SECRET-KEY-1… or AGE-SECRET-KEY-PQ-1…): give the file that \
+         age-keygen wrote. Passphrase-protected keys and plugin keys work only with the age tool itself"
     )]
     NotOne {
         /// Which, from 1.
         line: usize,
     },
     /// Neither UTF-8 nor UTF-16.
-    #[error("it is no text: the file is the one that age-keygen wrote")]
+    #[error("it is not a text file: give the file that age-keygen wrote")]
     NoText,
     /// No line at all.
-    #[error("it holds no age identity: the file is the one that age-keygen wrote, with a line AGE-SECRET-KEY-…")]
+    #[error("it holds no age identity: give the file that age-keygen wrote, which has a line AGE-SECRET-KEY-…")]
     None,
 }
 
@@ -78,8 +78,8 @@ pub enum AgeRecipients {
 }
 
 /// Reads the recipients of a location.
-pub fn parse_recipients(encryption: &Encryption) -> Result<AgeRecipients, RecipientError> {
-    let Encryption { recipients } = encryption;
+pub fn parse_recipients(encryption: &EncryptionSpec) -> Result<AgeRecipients, RecipientError> {
+    let EncryptionSpec { recipients } = encryption;
     let (mut x25519, mut post_quantum) = (Vec::new(), Vec::new());
     for (index, text) in recipients.iter().enumerate() {
         let refuse = |words| RecipientError::NotOne { index, shown: show(text), words: explain(text, words) };
@@ -132,11 +132,11 @@ fn show(text: &str) -> String {
 fn explain(text: &str, words: &'static str) -> &'static str {
     let starts = |with: &str| text.get(..with.len()).is_some_and(|start| start.eq_ignore_ascii_case(with));
     if starts("AGE-SECRET-KEY-") {
-        "it is a PRIVATE key: treat it as known to others, and make a new pair"
+        "it is a PRIVATE key: treat it as leaked, and make a new key pair"
     } else if starts("ssh-") {
-        "keys of SSH are not supported"
+        "SSH keys are not supported"
     } else if !starts(POST_QUANTUM) && text.get(4..).is_some_and(|rest| starts("age1") && rest.contains('1')) {
-        "keys of plugins and hardware are not supported"
+        "plugin and hardware keys are not supported"
     } else {
         words
     }
@@ -297,8 +297,8 @@ mod tests {
 
     use super::*;
 
-    fn encryption(recipients: &[&str]) -> Encryption {
-        Encryption { recipients: recipients.iter().map(ToString::to_string).collect() }
+    fn encryption(recipients: &[&str]) -> EncryptionSpec {
+        EncryptionSpec { recipients: recipients.iter().map(ToString::to_string).collect() }
     }
 
     /// Two pairs of a kind: the private and the public half.
@@ -419,7 +419,7 @@ mod tests {
         }
         for (text, words) in [
             ("ssh-ed25519 AAAA", "SSH"),
-            ("age1yubikey1qwt50d05nh5vutpdzmlg5wn80xq5negm4uj9ghv0snvdd3yysf5yw3rhl3t", "plugins"),
+            ("age1yubikey1qwt50d05nh5vutpdzmlg5wn80xq5negm4uj9ghv0snvdd3yysf5yw3rhl3t", "plugin"),
         ] {
             let error = parse_recipients(&encryption(&[text])).unwrap_err().to_string();
             assert!(error.contains(words), "{error}");

@@ -11,7 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::TryStreamExt;
 use lifeboat_crds::manifest::{Manifest, ManifestArchive, ManifestSnapshot};
-use lifeboat_snapshot::{Content, Facts, Level, Options, SnapshotError, Verifier};
+use lifeboat_snapshot::{CheckDepth, Content, Facts, Options, SnapshotError, Verifier};
 use lifeboat_storage::{ObjectKey, ObjectStore, ObjectStream, RetryPolicy, StoreError, retry};
 use sha2::{Digest, Sha256};
 use tokio::sync::mpsc;
@@ -51,8 +51,8 @@ pub enum ArchiveReadError {
     NotSupported(String),
     /// It is encrypted, and there is no key, or no right one.
     #[error(
-        "the archive is encrypted to {recipients}, and {have}: give the age identity of one of them with --identity; \
-         without Lifeboat: fetch it with a stock S3 client, then `age --decrypt -i KEY | zstd -d`"
+        "the archive is encrypted to {recipients}, and {have}: give the age identity of one of these recipients with \
+         --identity. Without Lifeboat: download it with any S3 client, then run `age --decrypt -i KEY | zstd -d`"
     )]
     Encrypted {
         /// To whom.
@@ -68,7 +68,7 @@ pub enum ArchiveReadError {
 }
 
 /// Memory for a reading, bytes: unlike a backup it holds no parts, and the chart allows the agent 512 MiB.
-const ROOMY: Options = Options { level: Level::Content, window_bytes: 64 << 20, raw_bytes: 128 << 20 };
+const ROOMY: Options = Options { level: CheckDepth::Content, window_bytes: 64 << 20, raw_bytes: 128 << 20 };
 
 #[derive(Debug, Default)]
 pub struct ArchiveReadOptions {
@@ -109,7 +109,7 @@ pub async fn read_archive(
     let (downloaded, unpacked) = tokio::join!(download(store, key, sender, progress, cancel), unpacking);
     let unpacked = match unpacked.unwrap_or(Err(UnpackError::Stopped)) {
         Ok(facts) => Ok(facts),
-        Err(UnpackError::WrongKey) => return Err(locked("none of the keys given is theirs")),
+        Err(UnpackError::WrongKey) => return Err(locked("none of the keys given can decrypt it")),
         Err(UnpackError::Damaged(words)) => Err(ArchiveReadError::Corrupt(words)),
         Err(UnpackError::Snapshot(error)) => Err(ArchiveReadError::Snapshot(error)),
         Err(UnpackError::Write(error)) => Err(ArchiveReadError::Write(error)),
@@ -127,7 +127,7 @@ pub async fn read_archive(
     let (StoredBytes { size, sha256: found }, unpacked) = stored;
     if i64::try_from(size) != Ok(*size_bytes) || hex::encode(found) != *sha256 {
         return Err(ArchiveReadError::Corrupt(format!(
-            "the store has {size} bytes with SHA-256 {}, {size_bytes} with {sha256} were written",
+            "the stored archive has {size} bytes with SHA-256 {}, but {size_bytes} bytes with {sha256} were written",
             hex::encode(found)
         )));
     }
@@ -175,7 +175,7 @@ async fn download(
                 Ok(None) => return Ok(Some(StoredBytes { size, sha256: hash.finalize().into() })),
                 Err(error) if error.is_worth_retrying() && breaks < MOST_BREAKS => {
                     breaks += 1;
-                    tracing::warn!(key = %key, size, %error, "the download broke off and goes on");
+                    tracing::warn!(key = %key, size, %error, "the download broke off; resuming it");
                     break;
                 }
                 Err(error) => return Err(error),

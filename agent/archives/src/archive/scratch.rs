@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use lifeboat_master::host::crashsafe;
-use lifeboat_snapshot::Scratch;
+use lifeboat_snapshot::HashKvScratch;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::spool_space::{SpoolDirectory, SpoolLimits, has_room};
@@ -85,7 +85,7 @@ impl SpoolScratch {
     }
 }
 
-impl Scratch for SpoolScratch {
+impl HashKvScratch for SpoolScratch {
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
         let (now, later) = bytes.split_at(bytes.len().min(MEMORY - self.memory.len()));
         self.memory.extend_from_slice(now);

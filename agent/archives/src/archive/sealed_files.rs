@@ -29,7 +29,7 @@ pub fn seal_files(files: &HostFiles, recipients: &AgeRecipients) -> io::Result<S
     let sealed = STANDARD.encode(archive.into_inner()?.finish()?.finish()?);
     if sealed.len() > LARGEST_SEALED {
         let (size, limit) = (sealed.len() >> 10, LARGEST_SEALED >> 10);
-        return Err(io::Error::other(format!("packed they take {size} KiB, and the limit is {limit} KiB")));
+        return Err(io::Error::other(format!("compressed, the files take {size} KiB, and the limit is {limit} KiB")));
     }
     Ok(sealed)
 }

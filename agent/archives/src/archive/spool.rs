@@ -29,9 +29,9 @@ const LOOK_AGAIN: Duration = Duration::from_millis(250);
 pub enum SpoolError {
     /// Memory and disk were full until the deadline.
     #[error(
-        "the store took parts more slowly than etcd gave them, and the spool in {directory} was full ({} allowed, a \
-         fifth of its file system stays free): raise limits.spool, free space on this master, or look at what slows \
-         the store down",
+        "the store accepted data more slowly than etcd sent it, and the upload buffer (spool) in {directory} filled \
+         up ({} allowed; a fifth of its file system stays free): raise limits.spool, free space on this master, or \
+         find out what slows the store down",
         Quantity::human(*.limit)
     )]
     Full {
@@ -47,7 +47,7 @@ pub enum SpoolError {
         source: io::Error,
     },
     /// A file came back other than it was written.
-    #[error("part {number} was damaged in the spool in {directory}: look at the disk of this master")]
+    #[error("part {number} was damaged in the spool in {directory}: check the disk of this master")]
     Damaged {
         directory: PathBuf,
         /// Which part.

@@ -14,9 +14,9 @@ use lifeboat_etcd::client::MemberClient;
 use lifeboat_etcd::error::EtcdError;
 use lifeboat_etcd::snapshot::{SnapshotRequest, SnapshotStream, open_snapshot};
 use lifeboat_master::host::crash_point::{CrashPoint, crash_point};
-use lifeboat_snapshot::{Facts, HashKv, HashKvError, Level, Options, SnapshotError, Verifier};
+use lifeboat_snapshot::{CheckDepth, Facts, HashKv, HashKvError, Options, SnapshotError, Verifier};
 use lifeboat_storage::{
-    ObjectKey, ObjectStore, Part, PartReceipt, RetryPolicy, StoreError, Upload, retry, retry_through_outage,
+    ObjectKey, ObjectStore, ObjectUpload, Part, PartReceipt, RetryPolicy, StoreError, retry, retry_through_outage,
 };
 use tokio::sync::{Mutex, OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::task::JoinSet;
@@ -50,10 +50,9 @@ pub struct SnapshotTransfer {
     /// Its database file, where this process can see it.
     pub database: Option<PathBuf>,
     /// How much is proven.
-    pub level: Level,
+    pub level: CheckDepth,
     /// Whether what members hash is to be computed, too.
     pub wants_hash_kv: bool,
-    /// How it is packed.
     pub packing: PackingOptions,
     /// Given back when etcd was read and every part is with the store: what is left then needs no memory.
     pub turn: OwnedSemaphorePermit,
@@ -86,8 +85,8 @@ pub enum TransferError {
     Snapshot(#[from] SnapshotError),
     /// etcd ended the stream in order, and too early.
     #[error(
-        "etcd ended its snapshot after {received} of {announced} bytes: look at the log of the etcd pod and at the \
-         disk of this master"
+        "etcd ended its snapshot after {received} of {announced} bytes: check the log of the etcd pod and the disk \
+         of this master"
     )]
     EndedEarly {
         /// Bytes that came.
@@ -102,15 +101,15 @@ pub enum TransferError {
     #[error(transparent)]
     Spool(SpoolError),
     /// The compressor failed.
-    #[error("compressing the snapshot: {0}")]
+    #[error("the snapshot could not be compressed: {0}")]
     Compress(#[source] std::io::Error),
     /// Time is up.
-    #[error("the time for this try was up while {0}")]
+    #[error("this attempt timed out while {0}")]
     Deadline(&'static str),
     /// Time is up, and it is known how much would have been enough.
     #[error(
-        "the time for this try was up: the store took {sent} of {archive} MiB of the archive in {seconds} s; at this \
-         pace spec.limits.timeoutSeconds: {enough} is enough"
+        "this attempt timed out: the store accepted {sent} of {archive} MiB of the archive in {seconds} s. At this \
+         speed, spec.limits.timeoutSeconds: {enough} is enough"
     )]
     TooSlow {
         /// MiB of the archive that the store has.
@@ -134,7 +133,7 @@ pub enum TransferError {
 pub struct StartedUpload {
     store: Arc<dyn ObjectStore>,
     key: ObjectKey,
-    upload: Arc<dyn Upload>,
+    upload: Arc<dyn ObjectUpload>,
 }
 
 /// Begins an upload, and waits for the store as long as for any part.
@@ -171,7 +170,7 @@ impl StartedUpload {
             Ok((Err(error), _) | (_, Err(error))) => error.to_string(),
             Err(_elapsed) => format!("no answer within {} s", CLEAN_UP.as_secs()),
         };
-        tracing::warn!(key = %key, error = words, "an unfinished upload stays in the store");
+        tracing::warn!(key = %key, error = words, "an unfinished upload could not be aborted, and stays in the store");
     }
 }
 
@@ -209,10 +208,13 @@ pub async fn run_transfer(
             stream = open_snapshot(&client, snapshot) => stream?,
         };
         // Of a file nothing is proven but its pages: where those are not wanted, etcd's own hash must come along.
-        if let Some(database) = database.filter(|_| level == Level::Content)
+        if let Some(database) = database.filter(|_| level == CheckDepth::Content)
             && let Err(words) = stream.read_from(&database).await
         {
-            tracing::info!(words, "etcd sends its database, though the file is on this host");
+            tracing::info!(
+                words,
+                "etcd's database file cannot be read directly; streaming the snapshot from etcd instead"
+            );
         }
         let limits = SpoolLimits {
             directory: spool_directory,
@@ -234,10 +236,8 @@ pub async fn run_transfer(
         stop.cancel();
         let doing = match progress.stage() {
             TaskStage::Waiting | TaskStage::Preparing => "preparing",
-            TaskStage::Reading => "etcd was read",
-            TaskStage::Uploading | TaskStage::Verifying | TaskStage::Publishing => {
-                "the store took the rest of the archive"
-            }
+            TaskStage::Reading => "reading etcd",
+            TaskStage::Uploading | TaskStage::Verifying | TaskStage::Publishing => "uploading the rest of the archive",
         };
         match ended(error, deadline, cancel, doing) {
             TransferError::Deadline(doing) => {
@@ -305,11 +305,11 @@ impl Drop for DeadlineTimer {
 /// Everything that runs at once.
 struct TransferPipeline {
     stream: SnapshotStream,
-    level: Level,
+    level: CheckDepth,
     wants_hash_kv: bool,
     packing: PackingOptions,
     spool: (Spool, SpoolReader),
-    upload: Arc<dyn Upload>,
+    upload: Arc<dyn ObjectUpload>,
 }
 
 impl TransferPipeline {
@@ -483,7 +483,7 @@ fn compress(
 /// Sends parts, a few at once, until the spool is closed and empty.
 async fn upload_all(
     parts: SpoolReader,
-    upload: Arc<dyn Upload>,
+    upload: Arc<dyn ObjectUpload>,
     progress: &Arc<TaskProgress>,
     stop: &CancellationToken,
 ) -> Result<Vec<PartReceipt>, TransferError> {
@@ -509,7 +509,7 @@ async fn upload_all(
 
 async fn upload_some(
     parts: Arc<Mutex<SpoolReader>>,
-    upload: Arc<dyn Upload>,
+    upload: Arc<dyn ObjectUpload>,
     progress: Arc<TaskProgress>,
     stop: CancellationToken,
 ) -> Result<Vec<PartReceipt>, TransferError> {

@@ -10,7 +10,7 @@
 
 use bytes::Bytes;
 use jiff::Timestamp;
-use lifeboat_crds::marker::Expired;
+use lifeboat_crds::marker::DeletionRecord;
 use lifeboat_storage::{ListedObject, PutMode, StoreError};
 
 use super::data::{abort_uploads, remove_data};
@@ -22,9 +22,7 @@ use crate::manifest::LARGEST_MANIFEST;
 pub struct ArchiveDeletion {
     /// A schedule's policy, or a human by annotation or command.
     pub by: String,
-    /// Why.
     pub reasons: Vec<String>,
-    /// When.
     pub now: Timestamp,
 }
 
@@ -79,11 +77,11 @@ async fn write_mark(place: &ArchiveHandle, deletion: &ArchiveDeletion) -> Result
     // The second time a read was answered in between, which is waited for: a store that was merely away takes the mark
     // then.
     for _ in 0..2 {
-        if place.expired().await?.is_some() {
+        if place.read_deletion_record().await?.is_some() {
             return Ok(DeletionMark::Written);
         }
         let ArchiveDeletion { by, reasons, now } = deletion.clone();
-        let mark = Expired { backup_id: place.backup.clone(), by, reasons, time: now };
+        let mark = DeletionRecord { backup_id: place.backup.clone(), by, reasons, time: now };
         match place.write_once(&place.expired_key()?, mark).await {
             Ok(()) => return Ok(DeletionMark::Written),
             Err(ArchiveTaskError::Store(StoreError::Full { .. })) => return Ok(DeletionMark::NoRoom),
@@ -134,7 +132,8 @@ async fn put_back(place: &ArchiveHandle, manifest: Bytes) -> Result<(), ArchiveT
         tracing::error!(
             %error,
             manifest = %text,
-            "somebody pinned an archive whose manifest was just deleted: write it to {uri}"
+            "the archive was pinned while it was being deleted, and its manifest.json could not be put back: to keep \
+             the backup, write the manifest in this log line to {uri}"
         );
         return Err(error.into());
     }
@@ -151,7 +150,7 @@ pub async fn finish_deletion(
     is_old: impl Fn(&ListedObject) -> bool,
 ) -> Result<usize, ArchiveTaskError> {
     refuse_pinned(place).await?;
-    if place.has_manifest().await? || place.expired().await?.is_none() {
+    if place.has_manifest().await? || place.read_deletion_record().await?.is_none() {
         return Ok(0);
     }
     delete_rest(place, is_old).await
@@ -178,7 +177,7 @@ async fn delete_rest(place: &ArchiveHandle, goes: impl Fn(&ListedObject) -> bool
     let removed = remove_data(place, goes).await?;
     // They cost room and are no archive; a key that may not list them is no reason to stop.
     if let Err(error) = abort_uploads(place).await {
-        tracing::warn!(backup = %place.backup, %error, "unfinished uploads are not cleared away");
+        tracing::warn!(backup = %place.backup, %error, "unfinished uploads could not be removed");
     }
     Ok(removed)
 }

@@ -72,11 +72,11 @@ async fn everything_of_the_archive_goes_and_who_and_why_stays() {
     delete_archive(&place, &deletion()).await.unwrap();
     assert_eq!(names(&store).await, LEFT);
     assert!(store.list_uploads("").await.unwrap().is_empty());
-    let expired = place.expired().await.unwrap().unwrap();
+    let expired = place.read_deletion_record().await.unwrap().unwrap();
     assert_eq!((expired.by.as_str(), expired.reasons[0].as_str()), ("schedule nightly", "older than 3 days"));
     let again = ArchiveDeletion { by: "another".into(), ..deletion() };
     delete_archive(&place, &again).await.unwrap();
-    assert_eq!(place.expired().await.unwrap().unwrap().by, "schedule nightly", "the first word stays");
+    assert_eq!(place.read_deletion_record().await.unwrap().unwrap().by, "schedule nightly", "the first word stays");
 }
 
 /// Cut off after each call to the store in turn, whether the call landed or not: no data ever goes before the manifest,
@@ -118,7 +118,7 @@ async fn a_pin_is_believed_also_where_it_cannot_be_read() {
     let error = delete_archive(&place, &deletion()).await.unwrap_err();
     assert!(matches!(&error, ArchiveTaskError::Pinned(words) if words == "audit"), "{error}");
     assert!(names(&store).await.iter().any(|name| name.ends_with("1/manifest.json")));
-    assert!(place.expired().await.unwrap().is_none(), "nothing was given up");
+    assert!(place.read_deletion_record().await.unwrap().is_none(), "nothing was given up");
     put(&store, "pin.json", "no JSON").await;
     let error = delete_archive(&place, &deletion()).await.unwrap_err();
     assert!(matches!(error, ArchiveTaskError::Document { .. }), "{error}");
@@ -143,13 +143,13 @@ async fn a_pin_that_comes_while_the_deletion_has_begun_stops_it() {
     // The deleter died after its first word. Now somebody pins.
     let pin = write_pin(&place, "audit", NOW.parse().unwrap()).await.unwrap();
     assert_eq!(pin.reason, "audit");
-    assert!(place.expired().await.unwrap().is_none(), "it is not given up any more");
+    assert!(place.read_deletion_record().await.unwrap().is_none(), "it is not given up any more");
     assert!(matches!(delete_archive(&place, &deletion()).await, Err(ArchiveTaskError::Pinned(_))));
 }
 
-fn mark(place: &ArchiveHandle) -> Expired {
+fn mark(place: &ArchiveHandle) -> DeletionRecord {
     let ArchiveDeletion { by, reasons, now } = deletion();
-    Expired { backup_id: place.backup.clone(), by, reasons, time: now }
+    DeletionRecord { backup_id: place.backup.clone(), by, reasons, time: now }
 }
 
 #[tokio::test]

@@ -16,7 +16,9 @@ pub enum ArchiveTaskError {
     #[error(transparent)]
     Location(#[from] LocationError),
     /// The location may only be read.
-    #[error("location {0:?} is ReadOnly: nothing in it is changed; set its spec.accessMode to ReadWrite")]
+    #[error(
+        "location {0:?} is ReadOnly: nothing in it was changed. To allow changes, set its spec.accessMode to ReadWrite"
+    )]
     ReadOnly(String),
     /// The store failed or refused.
     #[error(transparent)]
@@ -52,7 +54,10 @@ pub enum ArchiveTaskError {
         expected: i64,
     },
     /// Archives that are to stay may be lost, and this one may be the last.
-    #[error("it was left alone, because {name}, which is to stay, is not there as it should be: {why}")]
+    #[error(
+        "the archive was not deleted, because backup {name}, which retention keeps in its place, is missing or \
+         damaged: {why}"
+    )]
     Alone {
         /// What is to stay.
         name: String,
@@ -69,7 +74,7 @@ pub enum ArchiveTaskError {
     #[error(transparent)]
     Read(#[from] ArchiveReadError),
     /// Nothing in the object asks for it any more.
-    #[error("nothing asks for the deletion of this archive any more; it was left alone")]
+    #[error("the deletion of this archive is no longer requested; it was left alone")]
     NotAsked,
     /// The decision is of an API server that was rewound since.
     #[error("the deletion was decided before this cluster was restored; it was left alone")]
@@ -78,7 +83,7 @@ pub enum ArchiveTaskError {
     #[error("status.backupId: {0}")]
     NoBackupId(String),
     /// There was no end of it.
-    #[error("the store took too long: not everything was done within {0} s; it goes on with the next try")]
+    #[error("the store was too slow: the work was not finished within {0} s; the next attempt continues it")]
     Late(u64),
     /// The agent was stopped or the work was taken away.
     #[error("the work was interrupted")]

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use lifeboat_crds::document::Envelope;
 use lifeboat_crds::manifest::Manifest;
-use lifeboat_crds::marker::{Expired, ExpiredDocument, Pin, PinDocument};
+use lifeboat_crds::marker::{DeletionRecord, ExpiredDocument, Pin, PinDocument};
 use lifeboat_crds::signing::KnownKeys;
 use lifeboat_crds::{BackupId, layout};
 use lifeboat_storage::{ObjectKey, ObjectStore, PutMode, RetryPolicy, StoreError, retry};
@@ -46,7 +46,7 @@ impl ArchiveHandle {
     }
 
     /// That there is no such archive.
-    pub(super) fn gone(&self) -> ArchiveTaskError {
+    pub(super) fn missing_archive_error(&self) -> ArchiveTaskError {
         self.manifest_uri().map_or_else(|error| error, |uri| ArchiveTaskError::Gone { uri })
     }
 
@@ -66,13 +66,12 @@ impl ArchiveHandle {
         key(layout::data(&self.cluster, &self.backup, name))
     }
 
-    /// The manifest.
     pub async fn manifest(&self) -> Result<Manifest, ArchiveTaskError> {
         let Self { store, cluster, backup, known, cancel } = self;
         let manifests = ClusterManifests { store: store.as_ref(), cluster, known, patience: PATIENCE, cancel };
         match manifests.fetch_unaltered(backup).await {
             Ok(FoundManifest { manifest, signature: _ }) => Ok(manifest),
-            Err(ManifestError::Store(StoreError::NotFound { .. })) => Err(self.gone()),
+            Err(ManifestError::Store(StoreError::NotFound { .. })) => Err(self.missing_archive_error()),
             Err(error) => Err(error.into()),
         }
     }
@@ -92,12 +91,12 @@ impl ArchiveHandle {
         self.read::<PinDocument>(&self.pin_key()?).await.map(|found| found.map(|document| document.payload))
     }
 
-    pub(super) async fn expired(&self) -> Result<Option<Expired>, ArchiveTaskError> {
+    pub(super) async fn read_deletion_record(&self) -> Result<Option<DeletionRecord>, ArchiveTaskError> {
         self.read::<ExpiredDocument>(&self.expired_key()?).await.map(|found| found.map(|document| document.payload))
     }
 
     async fn read<T: EnvelopeDocument>(&self, key: &ObjectKey) -> Result<Option<T>, ArchiveTaskError> {
-        match self.ask("reading a mark", || self.store.get_small(key, LARGEST_MARK)).await {
+        match self.ask("reading a marker file", || self.store.get_small(key, LARGEST_MARK)).await {
             Ok(bytes) => {
                 let read = T::parse(&bytes);
                 read.map(Some).map_err(|source| ArchiveTaskError::Document { uri: self.store.uri(key), source })
@@ -130,7 +129,7 @@ impl ArchiveHandle {
         let wrong = |source| ArchiveTaskError::Document { uri: self.store.uri(key), source };
         let bytes = Bytes::from(Envelope::unsigned(mark).to_bytes().map_err(wrong)?);
         let put = || self.store.put(key, bytes.clone(), PutMode::Overwrite);
-        retry("writing a mark", policy, &self.cancel, put).await?;
+        retry("writing a marker file", policy, &self.cancel, put).await?;
         Ok(())
     }
 

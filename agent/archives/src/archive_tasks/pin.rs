@@ -11,7 +11,7 @@ use super::{ArchiveHandle, ArchiveTaskError};
 /// no archive and no pin.
 pub async fn write_pin(place: &ArchiveHandle, reason: &str, now: Timestamp) -> Result<Pin, ArchiveTaskError> {
     if !place.has_manifest().await? {
-        return Err(place.gone());
+        return Err(place.missing_archive_error());
     }
     let pin = match place.pin().await? {
         Some(pin) if pin.reason == reason => pin,
@@ -22,14 +22,14 @@ pub async fn write_pin(place: &ArchiveHandle, reason: &str, now: Timestamp) -> R
         }
     };
     // What was given up and not deleted is kept after all.
-    if place.expired().await?.is_some() {
+    if place.read_deletion_record().await?.is_some() {
         if !place.has_manifest().await? {
             place.remove(&place.pin_key()?).await?;
-            return Err(place.gone());
+            return Err(place.missing_archive_error());
         }
         place.remove(&place.expired_key()?).await?;
     }
-    if place.has_manifest().await? { Ok(pin) } else { Err(place.gone()) }
+    if place.has_manifest().await? { Ok(pin) } else { Err(place.missing_archive_error()) }
 }
 
 /// Removes the pin; succeeds if there is none.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use lifeboat_crds::backup::{Verification, VerificationLevel};
+use lifeboat_crds::backup::{ArchiveVerification, VerificationLevel};
 use lifeboat_crds::{Reason, TaskError, Time};
 use lifeboat_snapshot::Content;
 
@@ -16,7 +16,7 @@ pub async fn verify_archive(
     place: &ArchiveHandle,
     progress: &Arc<TaskProgress>,
     now: Timestamp,
-) -> Result<Verification, ArchiveTaskError> {
+) -> Result<ArchiveVerification, ArchiveTaskError> {
     let manifest = place.manifest().await?;
     let key = place.data_key(&manifest.data)?;
     let facts =
@@ -30,5 +30,5 @@ pub async fn verify_archive(
             (VerificationLevel::Checksum, Some(TaskError::new(Reason::NotSupported, words)))
         }
     };
-    Ok(Verification { level, time: Time(now), shortfall })
+    Ok(ArchiveVerification { level, time: Time(now), shortfall })
 }

@@ -32,7 +32,7 @@ pub struct PinArguments {
     /// Which archive.
     #[command(flatten)]
     which: ArchiveSelector,
-    /// Why it is kept.
+    /// Why the archive is kept; stored with the pin.
     #[arg(long, value_name = "WORDS")]
     reason: String,
     /// By what right.
@@ -66,7 +66,7 @@ pub async fn run_delete(
     }
     right.check(&shelf).await?;
     write_manifest(out, ArchiveOutputFormat::Table, &found)?;
-    let question = format!("Delete {} from {} for good?", manifest.backup_id, shelf.store.describe());
+    let question = format!("Permanently delete {} from {}?", manifest.backup_id, shelf.store.describe());
     confirm_change(out, yes, &question, cancel).await?;
     let deletion =
         ArchiveDeletion { by: "lifeboat backup delete".to_owned(), reasons: Vec::new(), now: Timestamp::now() };

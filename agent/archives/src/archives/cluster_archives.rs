@@ -51,14 +51,14 @@ pub struct FoundArchive {
 
 impl FoundArchive {
     /// Why nobody can restore from it, as far as a listing tells.
-    pub fn trouble(&self) -> Option<&'static str> {
+    pub fn defect(&self) -> Option<&'static str> {
         let Manifest { data, archive, .. } = &self.manifest.manifest;
         match self.listed.size_of(data) {
             None => Some("its data is gone"),
             Some(size) if i64::try_from(size) != Ok(archive.size_bytes) => {
-                Some("its data has another size than was written")
+                Some("the size of its data differs from what was written")
             }
-            Some(_) if self.listed.is_expired => Some("it was given up, and its deletion is not finished"),
+            Some(_) if self.listed.is_expired => Some("its deletion was started and is not finished"),
             Some(_) => None,
         }
     }
@@ -109,8 +109,8 @@ impl ClusterArchives {
         let place = shelf.store.describe();
         match shelf.newest_of_all().await? {
             Some(only) if wanted == "latest" => Err(ArchiveError::Refused(format!(
-                "{place} holds only what restores saved of the states that they replaced, {} last: name it if that is \
-                 what you want",
+                "{place} holds only safety backups, which restores took of the state that they replaced. `latest` \
+                 never selects those: to use the newest, give its name, {}",
                 only.manifest.backup_id
             ))),
             Some(_) | None => Err(ArchiveError::NoSuchArchive { place, wanted: wanted.to_owned() }),
@@ -128,7 +128,7 @@ impl ClusterArchives {
         let Some(words) = alarm_warning(manifest) else { return Ok(None) };
         let other = self.newest(|found| !found.manifest.is_safety() && holds_no_alarm(&found.manifest)).await?;
         let other = other.map_or_else(
-            || "none in this location is known to hold no alarm".to_owned(),
+            || "no backup in this location is known to be free of alarms".to_owned(),
             |found| format!("the newest one without an alarm is {}", found.manifest.backup_id),
         );
         Ok(Some(format!("{words}; {other}")))

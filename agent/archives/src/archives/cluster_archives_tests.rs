@@ -66,11 +66,11 @@ async fn one_manifest_that_cannot_be_used_hides_no_other() {
     assert_eq!(names, ["b3", "b2", "b1"]);
     // Said once, however often they are read.
     assert_eq!(bed.shelf.left_out().len(), 2);
-    assert!(listed.iter().all(|found| found.trouble() == Some("its data is gone")));
-    for (size, trouble) in [(2, Some("its data has another size than was written")), (1, None)] {
+    assert!(listed.iter().all(|found| found.defect() == Some("its data is gone")));
+    for (size, trouble) in [(2, Some("the size of its data differs from what was written")), (1, None)] {
         let key = ObjectKey::parse(format!("me/backups/{}/{DATA}", id(2))).unwrap();
         bed.store.put(&key, Bytes::from(vec![0; size]), PutMode::Overwrite).await.unwrap();
-        assert_eq!(bed.shelf.archives().await.unwrap()[1].trouble(), trouble);
+        assert_eq!(bed.shelf.archives().await.unwrap()[1].defect(), trouble);
     }
     // Named by its id, what is the matter with it is the answer.
     assert!(bed.shelf.find(&id(4)).await.unwrap_err().to_string().contains("newer version"));

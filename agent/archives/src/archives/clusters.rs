@@ -23,7 +23,7 @@ pub async fn known_cluster(
     let page = list(store, &format!("{cluster}/"), cancel).await?;
     if page.objects.is_empty() && page.prefixes.is_empty() {
         let known = clusters(store, cancel).await?;
-        let known = if known.is_empty() { "nothing of any".to_owned() } else { known.join(", ") };
+        let known = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
         return Err(ArchiveError::NoSuchCluster { place: store.describe(), wanted: cluster.to_owned(), known });
     }
     Ok(cluster.to_owned())
@@ -161,12 +161,12 @@ mod tests {
             (vec!["UID/owner.json".into()], UID, 1),
             (vec![of("me/")], "me", 2),
             (vec![of("UID/"), of("OTHER/")], "several clusters", 1),
-            (vec![of("prod/UID/")], "below prod/ there are archives", 2),
-            (vec![of("etcd/prod/UID/"), "velero/a/b".into(), "velero/c/d".into()], "below etcd/prod/ there are", 4),
-            (vec![of(""), "owner.json".into()], "goes too far", 1),
-            (vec![of("")], "goes too far", 2),
-            (vec![of("backups/UID/")], "below backups/ there are", 2),
-            (vec!["20261124-020304-00000001/manifest.json".into()], "goes too far", 1),
+            (vec![of("prod/UID/")], "but prod/ below it does", 2),
+            (vec![of("etcd/prod/UID/"), "velero/a/b".into(), "velero/c/d".into()], "but etcd/prod/ below it does", 4),
+            (vec![of(""), "owner.json".into()], "shorten the location", 1),
+            (vec![of("")], "shorten the location", 2),
+            (vec![of("backups/UID/")], "but backups/ below it does", 2),
+            (vec!["20261124-020304-00000001/manifest.json".into()], "shorten the location", 1),
             (vec!["velero/a".into()], "holds no archive of any cluster", 2),
             (vec![], "holds no archive of any cluster", 1),
         ] {

@@ -58,7 +58,7 @@ pub fn decode_text(bytes: &[u8]) -> Result<String, String> {
         None => std::str::from_utf8(bytes).map(str::to_owned).map_err(|error| {
             let before = bytes.get(..error.valid_up_to()).unwrap_or_default();
             let line = before.iter().filter(|&&byte| byte == b'\n').count() + 1;
-            format!("line {line} is no UTF-8: save the file in that encoding")
+            format!("line {line} is not UTF-8: save the file as UTF-8")
         })?,
     };
     let mut plain = String::with_capacity(text.len());
@@ -67,7 +67,7 @@ pub fn decode_text(bytes: &[u8]) -> Result<String, String> {
         // To YAML it is a letter, and whatever stands behind it a name of its own.
         if indent_of(line).contains(|blank: char| !blank.is_ascii()) {
             return Err(format!(
-                "line {} is indented with blanks as web pages have them: YAML wants plain ones",
+                "line {} is indented with non-breaking spaces, as copied from a web page: YAML needs plain spaces",
                 at + 1
             ));
         }
@@ -85,7 +85,7 @@ fn words_of(error: &serde_norway::Error, text: &str) -> String {
     let line = error.location().map_or(0, |location| location.line());
     match text.lines().nth(line.saturating_sub(1)) {
         Some(found) if indent_of(found).contains('\t') => {
-            format!("line {line} is indented with a tab: YAML wants blanks")
+            format!("line {line} is indented with a tab: YAML needs spaces")
         }
         Some(_) | None => error.to_string(),
     }
@@ -125,9 +125,9 @@ mod tests {
             (&b"spec:\n\ts3: {}\n"[..], "line 2 is indented with a tab"),
             (
                 "spec:\n  s3:\n\u{a0}\u{a0}\u{a0}\u{a0}bucket: x\n".as_bytes(),
-                "line 3 is indented with blanks as web pages",
+                "line 3 is indented with non-breaking spaces",
             ),
-            (b"# B\xfcro\nkind: A\n", "line 1 is no UTF-8"),
+            (b"# B\xfcro\nkind: A\n", "line 1 is not UTF-8"),
             (b"kind: [A\n", "line 2"),
         ] {
             let error = parse_objects(text).unwrap_err();

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use lifeboat_crds::reference::{KeySelector, ObjectName};
 use lifeboat_crds::{EtcdBackupLocation, EtcdBackupLocationSpec};
-use lifeboat_storage::{AzureKeys, Credentials, DirectoryStore, GcsKey, ObjectStore, StoreError};
+use lifeboat_storage::{AzureKeys, DirectoryStore, GcsKey, ObjectStore, S3Credentials, StoreError};
 use serde::de::DeserializeOwned;
 use serde_norway::Value;
 use zeroize::Zeroizing;
@@ -94,8 +94,8 @@ impl StoreKeyArguments {
         }
     }
 
-    fn aws(&self) -> Option<Credentials> {
-        Some(Credentials {
+    fn aws(&self) -> Option<S3Credentials> {
+        Some(S3Credentials {
             access_key_id: self.aws_access_key_id.clone()?,
             secret_access_key: self.aws_secret_access_key.clone()?,
             session_token: self.aws_session_token.clone().filter(|token| !token.is_empty()),
@@ -145,10 +145,10 @@ pub enum LocationFileError {
         names: String,
     },
     /// It describes others.
-    #[error("{path} describes no location {wanted:?}; there is: {names}", path = .path.display())]
+    #[error("{path} describes no location {wanted:?}; it has: {names}", path = .path.display())]
     NoSuchName { path: PathBuf, wanted: String, names: String },
     #[error(
-        "{root}, which {path} names in spec.directory.path, is no directory on this machine: is it mounted?",
+        "{root}, which {path} names in spec.directory.path, is not a directory on this machine: is it mounted?",
         root = .root.display(),
         path = .path.display()
     )]
@@ -160,8 +160,8 @@ pub enum LocationFileError {
     },
     /// No keys for the store.
     #[error(
-        "no keys for the store: set {variables}, or name a file with the same in \
-         spec.{field}.credentialsFile of {path}, or put the Secret there too (no API server is asked for it)",
+        "no keys for the store: set {variables}, or put them into a file and name it in spec.{field}.credentialsFile \
+         of {path}, or add the Secret to that location file (it is not read from the API server)",
         path = .path.display()
     )]
     NoKeys {
@@ -181,9 +181,9 @@ pub enum LocationFileError {
     },
     /// No certificate of the store.
     #[error(
-        "the CA of the store lies in a ConfigMap (spec.{field}.caBundleRef of {path}), which cannot be read without \
-         an API server: put it into the same file, name one with the certificates in spec.{field}.caBundleFile, or \
-         remove caBundleRef if this machine trusts the store anyhow",
+        "the store's CA is in a ConfigMap (spec.{field}.caBundleRef of {path}), which cannot be read without an API \
+         server: add the ConfigMap to the location file, name a PEM file in spec.{field}.caBundleFile, or remove \
+         caBundleRef if this machine already trusts the store",
         path = .path.display()
     )]
     NoCa {
@@ -269,14 +269,14 @@ impl LocationFile {
                 .map_err(|error: serde_norway::Error| wrong(error.to_string()))?;
         // A typo would be another place, or another way into it, without a word.
         if !unknown.is_empty() {
-            return Err(wrong(format!("no location has {}: is it a typo?", unknown.join(", "))));
+            return Err(wrong(format!("a location has no field {}: is it a typo?", unknown.join(", "))));
         }
         let bucket = LocationBucket::of(&spec);
         if bucket.is_none() && (spec.directory.is_none() || spec.provider() != "Directory") {
             return Err(wrong("set exactly one of s3, azure, gcs, directory".to_owned()));
         }
         if spec.directory.is_some() && directory.is_none() {
-            return Err(wrong("say in spec.directory.path where the mount is on this machine".to_owned()));
+            return Err(wrong("set spec.directory.path to where the directory is mounted on this machine".to_owned()));
         }
         let (mut secret, mut config_map) = (None, None);
         if let Some(bucket) = bucket
@@ -305,7 +305,7 @@ impl LocationFile {
         let (field, value) = bucket.or(directory)?;
         let path = self.path.display();
         (value.trim() != value)
-            .then(|| format!("{field} of {path} is {value:?}, with a blank at its end: write {:?}", value.trim()))
+            .then(|| format!("{field} of {path} is {value:?}, with a space at its end: write {:?}", value.trim()))
     }
 
     /// The object, as an API server would hold it; one without a name has that of its file.
@@ -481,7 +481,7 @@ fn locations_in<'o>(path: &Path, objects: &'o [Value]) -> Result<Vec<&'o Value>,
     kinds.dedup();
     let words = match kinds.as_slice() {
         [] => "it has neither kind nor spec".to_owned(),
-        kinds => format!("all that it holds is {}", kinds.join(", ")),
+        kinds => format!("it contains only {}", kinds.join(", ")),
     };
     Err(LocationFileError::NotALocation { path: path.to_owned(), words })
 }
@@ -521,7 +521,7 @@ fn take(spec: &mut Value, part: &str, field: &str) -> Option<String> {
 }
 
 /// Keys in a file, by whichever tool it was written.
-fn parse_credentials(path: &Path, text: &str) -> Result<Credentials, LocationFileError> {
+fn parse_credentials(path: &Path, text: &str) -> Result<S3Credentials, LocationFileError> {
     parse_keys(text).map_err(|key| LocationFileError::NoKey { path: path.to_owned(), key })
 }
 
@@ -669,7 +669,7 @@ mod tests {
         ] {
             let (_dir, path) = written(text);
             let error = LocationFile::read(&path).unwrap_err().to_string();
-            assert!(error.contains(&format!("no location has {field}")), "{error}");
+            assert!(error.contains(&format!("a location has no field {field}")), "{error}");
         }
         // What the API server adds is no typo.
         let (_dir, path) = written(
@@ -711,7 +711,7 @@ mod tests {
         assert_eq!(crate::archives::ArchiveError::from(error).exit_code(), 4);
         assert_eq!(LocationFile::read_named(&path, Some("onsite")).unwrap().name(), "onsite");
         let error = LocationFile::read_named(&path, Some("nosuch")).unwrap_err().to_string();
-        assert!(error.ends_with("no location \"nosuch\"; there is: offsite, onsite"), "{error}");
+        assert!(error.ends_with("no location \"nosuch\"; it has: offsite, onsite"), "{error}");
         assert_eq!(LocationFile::read_all(&path).unwrap().len(), 2);
     }
 

@@ -28,7 +28,7 @@ pub fn write_manifest_beside(file: &Path, manifest: &Manifest) -> Result<(), Fil
 /// The manifest beside a file of this digest; nothing where there is none.
 pub fn read_manifest_beside(file: &Path, sha256: &[u8; 32]) -> Result<Option<Manifest>, String> {
     let path = path_of(file);
-    let unread = |why: String| format!("{} was left out of account: {why}", path.display());
+    let unread = |why: String| format!("{} was ignored: {why}", path.display());
     let bytes = match read_small(&path, LARGEST) {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -36,7 +36,7 @@ pub fn read_manifest_beside(file: &Path, sha256: &[u8; 32]) -> Result<Option<Man
     };
     let manifest = SealedManifest::from_bytes(&bytes).map_err(|error| unread(error.to_string()))?.payload;
     if manifest.snapshot.sha256 != hex::encode(sha256) {
-        return Err(unread("it is of another file".to_owned()));
+        return Err(unread("it describes another file".to_owned()));
     }
     Ok(Some(manifest))
 }
@@ -54,10 +54,8 @@ mod tests {
         (manifest.snapshot.sha256, manifest.snapshot.size_bytes) = (hex::encode([7; 32]), 9);
         write_manifest_beside(&file, &manifest).unwrap();
         assert_eq!(read_manifest_beside(&file, &[7; 32]), Ok(Some(manifest)));
-        assert!(read_manifest_beside(&file, &[8; 32]).unwrap_err().contains("of another file"));
+        assert!(read_manifest_beside(&file, &[8; 32]).unwrap_err().contains("describes another file"));
         std::fs::write(path_of(&file), "{}").unwrap();
-        assert!(
-            read_manifest_beside(&file, &[7; 32]).unwrap_err().contains("etcd.db.manifest was left out of account")
-        );
+        assert!(read_manifest_beside(&file, &[7; 32]).unwrap_err().contains("etcd.db.manifest was ignored"));
     }
 }

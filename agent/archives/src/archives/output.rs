@@ -54,7 +54,7 @@ pub struct ListedArchive<'m> {
 impl<'m> From<&'m FoundArchive> for ListedArchive<'m> {
     fn from(found: &'m FoundArchive) -> Self {
         let archive = ShownArchive::from(&found.manifest);
-        Self { archive, is_pinned: found.listed.is_pinned, trouble: found.trouble() }
+        Self { archive, is_pinned: found.listed.is_pinned, trouble: found.defect() }
     }
 }
 
@@ -108,10 +108,10 @@ pub fn write_list(
                 let states = [
                     (manifest.is_safety(), "safety backup of a restore"),
                     (found.listed.is_pinned, "pinned"),
-                    (has_alarms, "with alarms of etcd"),
+                    (has_alarms, "with etcd alarms"),
                 ];
                 let states = states.into_iter().filter_map(|(is_so, words)| is_so.then_some(words));
-                found.trouble().map_or_else(|| states.collect::<Vec<_>>().join(", "), str::to_owned)
+                found.defect().map_or_else(|| states.collect::<Vec<_>>().join(", "), str::to_owned)
             };
             let mut rows = vec![beside(COLUMNS.map(str::to_owned), "STATE")];
             rows.extend(archives.iter().map(|found| beside(row(&found.manifest), &state(found))));

@@ -19,11 +19,11 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// By what right archives are changed.
 #[derive(Debug, clap::Args)]
 pub struct OwnershipArguments {
-    /// Where the agent of this master keeps its identity.
+    /// Directory in which this master's agent keeps its host id.
     #[arg(long, value_name = "DIR", env = "LIFEBOAT_STATE_DIR", default_value = "/var/lib/lifeboat")]
     state_dir: PathBuf,
-    /// Change archives although this host is no master of the cluster that they are of, by owner.json in the location.
-    /// Only where that cluster is known to be gone, or by those who run it.
+    /// Change archives although the location's owner.json does not list this machine as a master of their cluster. Use
+    /// it only if that cluster is gone, or if you run it.
     #[arg(long)]
     although_not_owner: bool,
 }
@@ -43,17 +43,18 @@ impl OwnershipArguments {
             ))
         };
         let own = read_host_id(state_dir).map_err(|error| ArchiveError::Refused(error.to_string()))?;
-        let own =
-            own.ok_or_else(|| refused("this host has no id: it is no master with an agent of Lifeboat".to_owned()))?;
+        let own = own.ok_or_else(|| {
+            refused("this machine has no host id, so it is not a master with a Lifeboat agent".to_owned())
+        })?;
         let ownership = OwnershipChecker { store: store.as_ref(), cluster, me: &own, patience: PATIENCE, cancel };
         match ownership.check().await {
             Ok(()) => Ok(()),
             Err(OwnershipError::Store(error)) => Err(error.into()),
             Err(OwnershipError::OwnedByAnother(_)) => {
-                Err(refused("the id of this host is not listed in owner.json of the cluster".to_owned()))
+                Err(refused("this machine's host id is not listed in the cluster's owner.json".to_owned()))
             }
             Err(OwnershipError::Unclaimed { uri }) => {
-                Err(refused(format!("{uri} is not there, so nobody has said whose archives these are")))
+                Err(refused(format!("{uri} does not exist, so it is not known whose archives these are")))
             }
             Err(error @ (OwnershipError::Document { .. } | OwnershipError::Damaged(_))) => {
                 Err(refused(error.to_string()))

@@ -40,17 +40,17 @@ pub struct RetentionArguments {
     /// The policy.
     #[command(flatten)]
     policy: RetentionPolicyArguments,
-    /// Only archives of this schedule; without it each schedule's are judged apart.
+    /// Only archives of this schedule. Without it, the policy is applied to each schedule separately.
     #[arg(long, value_name = "NAME")]
     schedule: Option<String>,
-    /// Only archives of no schedule, all together: those of commands and cron, and of EtcdBackups that somebody made;
-    /// beside them, judged apart, the safety backups of restores. Without it they stay.
+    /// Only archives that no schedule made (by commands, cron, or EtcdBackups created by hand), as one group, and the
+    /// safety backups of restores as another. Without this flag they are all kept.
     #[arg(long, conflicts_with = "schedule")]
     by_hand: bool,
-    /// Zone in which days, weeks, months and years begin.
+    /// Time zone in which days, weeks, months and years begin.
     #[arg(long, value_name = "ZONE", default_value = "Etc/UTC")]
     time_zone: String,
-    /// Delete what the policy lets go. Without it nothing is changed.
+    /// Delete what the policy does not keep. Without it nothing is changed.
     #[arg(long)]
     apply: bool,
     /// Delete without asking.
@@ -68,28 +68,29 @@ pub struct RetentionArguments {
 #[derive(Clone, Debug, clap::Args)]
 #[group(required = true, multiple = true)]
 pub struct RetentionPolicyArguments {
-    /// The newest so many.
+    /// Keep this many of the newest archives.
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(i32).range(0..=10_000))]
     keep_last: i32,
-    /// The newest of so many hours.
+    /// Keep the newest archive of each hour, for this many hours that have one.
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(i32).range(0..=10_000))]
     keep_hourly: i32,
-    /// The newest of so many days.
+    /// Keep the newest archive of each day, for this many days that have one.
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(i32).range(0..=10_000))]
     keep_daily: i32,
-    /// The newest of so many weeks.
+    /// Keep the newest archive of each week, for this many weeks that have one.
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(i32).range(0..=10_000))]
     keep_weekly: i32,
-    /// The newest of so many months.
+    /// Keep the newest archive of each month, for this many months that have one.
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(i32).range(0..=10_000))]
     keep_monthly: i32,
-    /// The newest of so many years.
+    /// Keep the newest archive of each year, for this many years that have one.
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(i32).range(0..=10_000))]
     keep_yearly: i32,
-    /// Nothing older than this, days, whatever the other rules say. Without any other rule all that is younger stays.
+    /// Delete archives older than this many days, whatever the other rules say. Without any other rule, all younger
+    /// ones are kept.
     #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(i32).range(1..=36_500))]
     max_age_days: Option<i32>,
-    /// So many verified archives are never let go.
+    /// Always keep at least this many verified archives.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(i32).range(1..=1_000))]
     minimum_healthy: i32,
 }
@@ -152,7 +153,7 @@ pub async fn run_retention(
 ) -> Result<(), ArchiveError> {
     let RetentionArguments { place, policy, schedule, by_hand, time_zone, apply, yes, right, output } = arguments;
     let zone = TimeZone::get(&time_zone)
-        .map_err(|_| ArchiveError::Refused(format!("{time_zone:?} is no time zone: use an IANA name")))?;
+        .map_err(|_| ArchiveError::Refused(format!("{time_zone:?} is not a time zone: use an IANA name")))?;
     let shelf = ClusterArchives::open(&place, cancel).await?;
     if apply {
         right.check(&shelf).await?;
@@ -171,14 +172,14 @@ pub async fn run_retention(
     written?;
     let mut going: Vec<JudgedArchive> = rows.into_iter().filter(|row| row.decision == ExpiryDecision::Expire).collect();
     if !going.is_empty() {
-        let question = format!("Delete {} archives from {} for good?", going.len(), shelf.store.describe());
+        let question = format!("Permanently delete {} archives from {}?", going.len(), shelf.store.describe());
         confirm_change(out, yes, &question, cancel).await?;
         // The oldest first.
         going.reverse();
         carry_out(&shelf, going, out, output).await?;
     }
     if let Err(error) = clear_marks(&shelf).await {
-        print_remark(&format!("what is left of archives that went long ago stays: {error}"));
+        print_remark(&format!("the leftovers of archives deleted long ago could not be removed: {error}"));
     }
     Ok(())
 }
@@ -209,7 +210,7 @@ async fn carry_out(
     let (all, mut tried) = (going.len(), 0);
     for row in going {
         if shelf.cancel.is_cancelled() {
-            stayed.push(format!("told to end: {} of {all} were not begun", all - tried));
+            stayed.push(format!("interrupted: {} of {all} deletions were not started", all - tried));
             break;
         }
         tried += 1;
@@ -248,7 +249,8 @@ async fn survey(shelf: &ClusterArchives) -> Result<Vec<RetainedArchive>, Archive
     let before = Timestamp::now();
     let theirs = shelf.store.server_time().await?.unwrap_or(before);
     let is_skewed = theirs.duration_since(before).abs() > LARGEST_SKEW;
-    let hold = is_skewed.then(|| "the clocks of the store and of this host differ by more than 5 minutes".to_owned());
+    let hold =
+        is_skewed.then(|| "the clocks of the store and of this machine differ by more than 5 minutes".to_owned());
     let mut archives = Vec::with_capacity(found.len());
     for found in found {
         let id = &found.listed.id;
@@ -270,7 +272,11 @@ fn doubt_of(found: &FoundArchive, cluster: &str) -> Option<&'static str> {
     match signature {
         SignatureState::Invalid => Some("its manifest was altered"),
         SignatureState::Valid(_) | SignatureState::Unknown(_) | SignatureState::Unsigned => {
-            if manifest.cluster.uid == cluster { found.trouble() } else { Some("its manifest is of another cluster") }
+            if manifest.cluster.uid == cluster {
+                found.defect()
+            } else {
+                Some("its manifest belongs to another cluster")
+            }
         }
     }
 }
@@ -332,7 +338,9 @@ fn refuse_unknown(wanted: &str, archives: &[RetainedArchive]) -> Result<(), Arch
         return Ok(());
     }
     let known = if known.is_empty() { "none".to_owned() } else { Vec::from_iter(known).join(", ") };
-    Err(ArchiveError::Refused(format!("no archive here is of a schedule {wanted:?}; schedules with archives: {known}")))
+    Err(ArchiveError::Refused(format!(
+        "no archive here belongs to schedule {wanted:?}; schedules with archives: {known}"
+    )))
 }
 
 /// Judges archives, those of each schedule apart: those of `only` where it is given, or those of none alone.
@@ -391,7 +399,7 @@ fn label_of(ScheduleIdentity { schedule, namespace, uid }: &ScheduleIdentity, al
 }
 
 fn stays() -> RetentionDecision {
-    let why = "of no schedule: it stays, but for --by-hand".to_owned();
+    let why = "made by no schedule: kept unless --by-hand is given".to_owned();
     RetentionDecision { decision: ExpiryDecision::Keep, reasons: vec![RetentionReason::NotCounted(why)] }
 }
 
@@ -426,7 +434,7 @@ fn row(archive: RetainedArchive, verdict: RetentionDecision, remaining: &Arc<[Ba
         series: None,
         snapshot_of: manifest.start_time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
         decision: verdict.decision,
-        reasons: verdict.reasons.iter().map(RetentionReason::ranked).collect(),
+        reasons: verdict.reasons.iter().map(RetentionReason::table_text).collect(),
         remaining: Arc::clone(remaining),
     }
 }

@@ -44,7 +44,7 @@ fn each_schedule_is_judged_apart_and_what_was_made_by_hand_stays() {
     assert_eq!(
         judged(archives(), None),
         [
-            "x-20261101060000 Keep not counted: of no schedule: it stays, but for --by-hand",
+            "x-20261101060000 Keep not counted: made by no schedule: kept unless --by-hand is given",
             "a-20261101060000 Expire kept by no rule (last 1)",
             "a-20261102060000 Keep last 1 of 1",
             "b-20261103060000 Keep last 1 of 1",
@@ -84,12 +84,12 @@ fn an_archive_that_nobody_can_restore_from_lets_no_other_go() {
     let mut lost = archive(3, Some("a"));
     lost.doubt = Some("its data is gone");
     let mut short = archive(2, Some("a"));
-    short.doubt = Some("its data has another size than was written");
+    short.doubt = Some("the size of its data differs from what was written");
     assert_eq!(
         judged(vec![lost, short, archive(1, Some("a"))], None),
         [
             "a-20261103060000 Keep not counted: its data is gone",
-            "a-20261102060000 Keep not counted: its data has another size than was written",
+            "a-20261102060000 Keep not counted: the size of its data differs from what was written",
             "a-20261101060000 Keep last 1 of 1",
         ]
     );
@@ -100,7 +100,7 @@ fn an_archive_made_by_hand_from_a_copy_of_a_run_is_not_the_schedules() {
     let mut copied = archive(1, Some("a"));
     copied.manifest.object.name = "before-the-upgrade".into();
     let [row, ..] = &judged(vec![copied, archive(2, Some("a"))], None)[..] else { panic!() };
-    assert_eq!(row, "before-the-upgrade Keep not counted: of no schedule: it stays, but for --by-hand");
+    assert_eq!(row, "before-the-upgrade Keep not counted: made by no schedule: kept unless --by-hand is given");
 }
 
 /// Altered manifests and archives whose deletion has begun let no other go: nobody may count on them.
@@ -133,9 +133,9 @@ async fn what_was_altered_or_given_up_is_not_counted() {
         [
             "a-20261101060000 Expire kept by no rule (last 1)",
             "a-20261102060000 Keep last 1 of 1",
-            "a-20261103060000 Keep not counted: it was given up, and its deletion is not finished",
+            "a-20261103060000 Keep not counted: its deletion was started and is not finished",
             "a-20261104060000 Keep not counted: its manifest was altered",
-            "a-20261105060000 Keep not counted: its manifest is of another cluster",
+            "a-20261105060000 Keep not counted: its manifest belongs to another cluster",
         ]
     );
 }
@@ -164,7 +164,10 @@ async fn what_remains_is_seen_before_anything_goes() {
     assert_eq!(rows.len(), 1);
     put(2, "snapshot-1-aa.db.zst", Vec::new()).await;
     let error = carry_out(&shelf, rows, &mut std::io::sink(), ArchiveOutputFormat::Table).await.unwrap_err();
-    assert!(error.to_string().contains("20261102-060000-00000001, which is to stay, is not there"), "{error}");
+    assert!(
+        error.to_string().contains("20261102-060000-00000001, which retention keeps in its place, is missing"),
+        "{error}"
+    );
     put(2, "snapshot-1-aa.db.zst", b"x".to_vec()).await;
     carry_out(&shelf, going().await, &mut std::io::sink(), ArchiveOutputFormat::Table).await.unwrap();
     assert_eq!(shelf.listed().await.unwrap().len(), 1);
@@ -178,7 +181,7 @@ async fn told_to_end_it_begins_no_further_deletion_and_says_how_many_are_left() 
     let rows = judge(archives, &keep_last(1), &TimeZone::UTC, (None, false), "2026-11-24T12:00:00Z".parse().unwrap());
     let going = rows.into_iter().filter(|row| row.decision == ExpiryDecision::Expire).collect();
     let error = carry_out(&shelf, going, &mut std::io::sink(), ArchiveOutputFormat::Table).await.unwrap_err();
-    assert!(error.to_string().ends_with("told to end: 2 of 2 were not begun"), "{error}");
+    assert!(error.to_string().ends_with("interrupted: 2 of 2 deletions were not started"), "{error}");
 }
 
 #[test]

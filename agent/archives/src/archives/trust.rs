@@ -10,11 +10,11 @@ use lifeboat_master::host::keys::{FoundKeys, HostKeysError, KeyDirectory, read_p
 /// Whose signatures are believed.
 #[derive(Debug, clap::Args)]
 pub struct TrustArguments {
-    /// Public keys to believe besides those of this host: a file in PEM, or a directory with *.pub files. May be given
-    /// several times.
+    /// Public keys to trust besides this machine's: a PEM file, or a directory with *.pub files. May be given several
+    /// times.
     #[arg(long = "trust-keys", value_name = "DIR|FILE", env = "LIFEBOAT_TRUST_KEYS", value_delimiter = ',')]
     pub(super) trust_keys: Vec<PathBuf>,
-    /// Keys of this host; they are believed.
+    /// Directory of this machine's own signing keys, which are trusted.
     #[arg(long, value_name = "DIR", env = "LIFEBOAT_HOST_KEYS", default_value = "/var/lib/lifeboat/keys")]
     host_keys: PathBuf,
 }
@@ -58,9 +58,9 @@ pub const fn signature_label(state: &SignatureState) -> &'static str {
 /// What a signature is worth, in a sentence.
 pub fn describe_signature(state: &SignatureState) -> String {
     match state {
-        SignatureState::Valid(key) => format!("signed by {key}, a key known on this host"),
+        SignatureState::Valid(key) => format!("signed by {key}, a key known on this machine"),
         SignatureState::Unknown(key) => {
-            format!("signed by {key}, a key not known on this host: name its public part with --trust-keys")
+            format!("signed by {key}, a key not known on this machine: give its public key with --trust-keys")
         }
         SignatureState::Unsigned => "unsigned: nothing proves who wrote its manifest".to_owned(),
         SignatureState::Invalid => "INVALID signature: its manifest was altered after it was written".to_owned(),

@@ -96,7 +96,10 @@ impl HashComparison {
                 if self.diverged >= SEEN {
                     return Some(ComparisonVerdict::Diverged { revision, members });
                 }
-                let words = format!("{} differed once and could not be compared again", describe_hashes(&members));
+                let words = format!(
+                    "the hashes {} differed once, and the comparison could not be repeated",
+                    describe_hashes(&members)
+                );
                 is_last.then(|| ComparisonVerdict::NotCompared(TaskError::new(Reason::CompactionMoved, words)))
             }
             RoundFinding::StreamDiffers { member } => {
@@ -104,7 +107,9 @@ impl HashComparison {
                 if self.stream_differs >= SEEN {
                     return Some(ComparisonVerdict::StreamDiffers { member });
                 }
-                let words = format!("the snapshot differed once from what {member} holds");
+                let words = format!(
+                    "the snapshot differed once from the data of {member}, and the comparison could not be repeated"
+                );
                 is_last.then(|| ComparisonVerdict::NotCompared(TaskError::new(Reason::CompactionMoved, words)))
             }
         }

@@ -55,14 +55,17 @@ pub enum BackupError {
     #[error(transparent)]
     Manifest(#[from] ManifestError),
     /// The archive was deleted while this attempt was cut off.
-    #[error("{uri} says that this backup was given up and deleted meanwhile: what this attempt stored is deleted too")]
+    #[error(
+        "this backup was deleted while the attempt ran (see {uri}), so the data that the attempt stored is deleted too"
+    )]
     GivenUp {
         /// The mark.
         uri: String,
     },
     /// There is a manifest and no archive.
     #[error(
-        "{uri} is gone, although the manifest of this backup names it: look at who deletes there; make a new backup"
+        "{uri} is gone, although the manifest of this backup names it: check who deletes objects in the location, \
+         and make a new backup"
     )]
     DataMissing {
         /// The archive.
@@ -82,13 +85,16 @@ pub enum BackupError {
         expected: i64,
     },
     /// The archive is not what was written.
-    #[error("the archive was read back before it was published, and is not what was sent: {0}")]
+    #[error(
+        "the archive that was read back from the store differs from what was uploaded, so it was not published: {0}"
+    )]
     ReadBack(#[source] ArchiveReadError),
     /// The members hold different data.
     #[error(
-        "etcd's members hold different data at revision {revision}: {words}. No backup is made of a cluster of which \
-         it is not known what is right. Compare `etcdctl endpoint hashkv --cluster`, find out which members are \
-         right, and make the others anew, one at a time (`etcdctl member remove`, then add)",
+        "etcd's members hold different data at revision {revision}: {words}. No backup is made until it is clear \
+         which data is right. Compare `etcdctl endpoint hashkv --cluster`, find out which members are right, and \
+         re-initialise the others, one at a time (`lifeboat etcd reinitialize` on their masters, or `etcdctl member \
+         remove`, then add)",
         revision = .diverged.revision
     )]
     Diverged {
@@ -98,15 +104,15 @@ pub enum BackupError {
     },
     /// The snapshot is not what its member holds.
     #[error(
-        "what etcd member {member} sent as its snapshot is not what it hashes its keys to, twice: look at disk and \
-         memory of its master"
+        "the snapshot from etcd member {member} did not match that member's own hash of its keys, twice: check the \
+         disk and memory of its master"
     )]
     StreamDiffers { member: String },
     /// The time was up before etcd was read.
-    #[error("the time for this try was up before etcd could be read: API server, store or etcd did not answer")]
+    #[error("this attempt timed out before etcd could be read: the API server, the store or etcd did not answer")]
     Late,
     /// A thread ended in a panic.
-    #[error("a thread of the agent died while {0}: its log says where; this is a defect of Lifeboat, please report it")]
+    #[error("a thread of the agent died while {0}: see the agent's log; this is a bug in Lifeboat, please report it")]
     Died(&'static str),
     /// The agent was stopped or the object went away under it.
     #[error("the attempt was interrupted")]

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use lifeboat_crds::Time;
-use lifeboat_crds::backup::{ArchiveFacts, Verification};
-use lifeboat_crds::location::Encryption;
+use lifeboat_crds::backup::{ArchiveFacts, ArchiveVerification};
+use lifeboat_crds::location::EncryptionSpec;
 use lifeboat_crds::manifest::{
     Manifest, ManifestAlarm, ManifestArchive, ManifestCluster, ManifestMember, ManifestSnapshot, ManifestVerification,
 };
@@ -141,13 +141,13 @@ pub fn archive_facts(manifest: &Manifest, uri: &str) -> ArchiveFacts {
         sha256: snapshot.sha256.clone(),
         start_time: Time(*start_time),
         completion_time: Time(*completion_time),
-        verification: Verification {
+        verification: ArchiveVerification {
             level: verification.level,
             time: Time(verification.time),
             shortfall: verification.shortfall.clone(),
         },
         encryption: (!archive.recipients.is_empty())
-            .then(|| Encryption { recipients: shorten_recipients(&archive.recipients) }),
+            .then(|| EncryptionSpec { recipients: shorten_recipients(&archive.recipients) }),
         pin: None,
         alarms: alarm_kinds(snapshot.alarms.as_deref().unwrap_or_default()),
         control_plane: manifest.control_plane.as_ref().map(|files| files.facts.clone()),

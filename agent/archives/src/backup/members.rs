@@ -52,7 +52,7 @@ pub async fn compare_members(question: &ComparisonRequest<'_>, hash_kv: HashKv) 
         biased;
         () = bounds.cancel.cancelled() => not_compared("the attempt was interrupted"),
         verdict = tokio::time::timeout_at(bounds.until(), comparing) => {
-            verdict.unwrap_or_else(|_| not_compared("the members did not answer before the time for this try was up"))
+            verdict.unwrap_or_else(|_| not_compared("the members did not answer before this attempt timed out"))
         }
     }
 }

@@ -48,7 +48,10 @@ impl BackupLocationOpener {
             Self::Api(opener) => match opener.fetch_members().await {
                 Ok(members) => live_hosts(&members, Timestamp::now()),
                 Err(error) => {
-                    tracing::warn!(%error, "the next probe adds the other masters to owner.json");
+                    tracing::warn!(
+                        %error,
+                        "the EtcdMembers could not be listed; the next probe adds the other masters to owner.json"
+                    );
                     Vec::new()
                 }
             },

@@ -68,7 +68,7 @@ pub async fn prove_content(
     let UnpublishedArchive { store, key, manifest, progress, reading } = archive;
     if !manifest.archive.recipients.is_empty() {
         let words =
-            format!("{reason}, and an encrypted archive cannot be read back on a master: it has no private key");
+            format!("{reason}, and an encrypted archive cannot be read back on a master, which has no private key");
         return Ok(proof.short(Reason::VerificationFailed, words));
     }
     let read = async {
@@ -122,7 +122,10 @@ pub async fn prove_members(
                 | HashKvError::NothingAlive { .. } => Reason::CompactionMoved,
                 HashKvError::Unverified { .. } => Reason::VerificationFailed,
             };
-            return Ok(proof.short(reason, format!("nothing to compare with the members: {error}")));
+            return Ok(proof.short(
+                reason,
+                format!("the snapshot's hash could not be computed to compare it with the members: {error}"),
+            ));
         }
         None => return Ok(proof),
     };

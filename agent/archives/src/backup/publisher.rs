@@ -118,7 +118,11 @@ impl<'s> BackupPublisher<'s> {
         crash_point(CrashPoint::ManifestIsWritten);
         let published = self.adopt().await?.ok_or_else(|| self.vanished(&key))?;
         if published.attempt != manifest.attempt {
-            tracing::info!(backup = %self.backup, attempt = published.attempt, "another attempt was first");
+            tracing::info!(
+                backup = %self.backup,
+                attempt = published.attempt,
+                "another attempt published this backup first"
+            );
         }
         // Their manifest can never be created any more.
         self.clear(|object| !is_named(object, &published.data)).await;
@@ -136,7 +140,11 @@ impl<'s> BackupPublisher<'s> {
         let Ok(data) = self.data_key(&manifest.data) else { return };
         let removed = tokio::time::timeout(CLEAN_UP, self.ask("removing the data", || self.store.delete(&data)));
         if !matches!(removed.await, Ok(Ok(()))) {
-            tracing::warn!(backup = %self.backup, %data, "data without a manifest stays in the store");
+            tracing::warn!(
+                backup = %self.backup,
+                %data,
+                "uploaded data that has no manifest could not be removed from the store"
+            );
         }
     }
 
@@ -179,7 +187,11 @@ impl<'s> BackupPublisher<'s> {
             && !matches!(error.class(), ErrorClass::Unavailable | ErrorClass::Cancelled)
             && let Err(error) = self.remove_unpublished(manifest).await
         {
-            tracing::warn!(backup = %self.backup, %error, "data without a manifest stays in the store");
+            tracing::warn!(
+                backup = %self.backup,
+                %error,
+                "uploaded data that has no manifest could not be removed from the store"
+            );
         }
         error.into()
     }
@@ -206,7 +218,8 @@ impl<'s> BackupPublisher<'s> {
             None => {
                 tracing::error!(
                     backup = %self.backup,
-                    "the manifest is written UNSIGNED: this host has never seen the Secret {}; does an operator lead?",
+                    "the manifest is written UNSIGNED, because this master has never read the signing key from \
+                     Secret {}: check that the operator runs and holds its lease",
                     lifeboat_crds::signing::INSTALLATION_SECRET
                 );
                 Ok(SealedManifest::unsigned(manifest))
@@ -225,7 +238,7 @@ impl<'s> BackupPublisher<'s> {
             Err(error) => return Err(error.into()),
         };
         if let SignatureState::Unknown(key) = signature {
-            tracing::warn!(%backup, %key, "the manifest is signed by a key that this host does not know");
+            tracing::warn!(%backup, %key, "the manifest is signed by a key that this master does not know");
         }
         Ok(Some(manifest))
     }
@@ -242,7 +255,11 @@ impl<'s> BackupPublisher<'s> {
             Ok(Err(error)) => error.to_string(),
             Err(_elapsed) => format!("not done within {} s", SMALL_PATIENCE.as_secs()),
         };
-        tracing::warn!(backup = %self.backup, error = words, "leftovers of failed attempts stay in the store");
+        tracing::warn!(
+            backup = %self.backup,
+            error = words,
+            "leftovers of failed attempts could not be removed from the store"
+        );
     }
 
     fn place(&self) -> ArchiveHandle {

@@ -88,7 +88,6 @@ fn has_turn(listed: &ListedBackup, asked: Timestamp) -> bool {
     fingerprint_of(listed.id.as_str()) % TURNS == turn
 }
 
-/// How an archive is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ArchiveCondition {
     /// As it was written.

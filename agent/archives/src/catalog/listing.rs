@@ -57,7 +57,6 @@ impl ListedBackup {
 /// Objects that belong to no backup and are left alone.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OrphanedObjects {
-    /// How many.
     pub count: i64,
     /// Some of their keys.
     pub examples: Vec<String>,
@@ -104,7 +103,7 @@ impl CatalogListing {
             let page = retry("listing archives", RetryPolicy::until(PATIENCE), &self.cancel, question).await?;
             let next = page.next.map(|next| ListRequest { cursor: Some(next), ..request.clone() });
             for _ in 0..page.foreign {
-                self.foreign.add("(a name that no object of Lifeboat has)".to_owned());
+                self.foreign.add("(a name that Lifeboat never gives to an object)".to_owned());
             }
             for object in page.objects {
                 whole.extend(self.see(object));

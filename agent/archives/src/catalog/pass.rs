@@ -13,7 +13,7 @@ use kube::{Api, ResourceExt};
 use lifeboat_crds::identifier::pass_id;
 use lifeboat_crds::location::LocationResult;
 use lifeboat_crds::manifest::Manifest;
-use lifeboat_crds::marker::{Expired, ExpiredDocument};
+use lifeboat_crds::marker::{DeletionRecord, ExpiredDocument};
 use lifeboat_crds::signing::KnownKeys;
 use lifeboat_crds::{BackupId, EtcdBackup, EtcdBackupLocation, Time, layout};
 use lifeboat_storage::{ErrorClass, ListRequest, ObjectKey, ObjectStore, RetryPolicy, StoreError, retry as ask_store};
@@ -28,7 +28,7 @@ use super::plan::{ListingScope, plan_pass};
 use super::records::{BackupRecord, RecordState, RecordedDefect, call_api, fetch_records};
 use super::report::{CatalogReportBuilder, MOST_NAMED};
 use super::sweep::{BackupRemnant, remnant_of};
-use super::{CatalogError, Cataloger};
+use super::{CatalogError, LocationLister};
 use crate::backup::archive_facts;
 use crate::manifest::{ClusterManifests, ManifestError};
 
@@ -102,14 +102,15 @@ pub struct CatalogRun<'p> {
 impl<'p> CatalogRun<'p> {
     /// Nothing is listed yet.
     pub fn new(
-        cataloger: &'p Cataloger,
+        cataloger: &'p LocationLister,
         location: &EtcdBackupLocation,
         store: Arc<dyn ObjectStore>,
         (asked, now): (Timestamp, Time),
         known: KnownKeys,
         cancel: &'p CancellationToken,
     ) -> Self {
-        let Cataloger { opener: _, client, reporter, namespace, node, cluster_uid, host_id: _, keyring: _ } = cataloger;
+        let LocationLister { opener: _, client, reporter, namespace, node, cluster_uid, host_id: _, keyring: _ } =
+            cataloger;
         let api: Api<DeserializeGuard<EtcdBackup>> = Api::namespaced(client.clone(), namespace);
         let importer = RecordImporter {
             create_api: Api::namespaced(client.clone(), namespace),
@@ -259,7 +260,8 @@ impl<'p> CatalogRun<'p> {
             return Ok(ArchiveAbsence::Lost);
         }
         let read =
-            ask_store("reading a mark", policy(), self.cancel, || self.store.get_small(&key, LARGEST_MARK)).await;
+            ask_store("reading a marker file", policy(), self.cancel, || self.store.get_small(&key, LARGEST_MARK))
+                .await;
         let mark = match read {
             Ok(bytes) => ExpiredDocument::from_bytes(&bytes).ok(),
             Err(StoreError::NotFound { .. }) => None,
@@ -450,8 +452,8 @@ fn note_gone(gone: &mut Vec<BackupRecord>, record: BackupRecord) {
 }
 
 /// Who deleted an archive, when and why.
-fn deletion_words(mark: &Expired) -> String {
-    let Expired { backup_id: _, by, reasons, time } = mark;
+fn deletion_words(mark: &DeletionRecord) -> String {
+    let DeletionRecord { backup_id: _, by, reasons, time } = mark;
     let reasons = if reasons.is_empty() { String::new() } else { format!(": {}", reasons.join(", ")) };
     let day = time.strftime("%Y-%m-%dT%H:%M:%SZ");
     format!("by `{by}` on {day}{reasons}").chars().take(MOST_WORDS).collect()

@@ -398,7 +398,7 @@ async fn an_archive_that_was_deleted_on_purpose_is_not_lost() {
     bed.api.operator_completes();
     let key = |number: u32, name: &str| format!("{CLUSTER}/backups/{}/{name}", id(number));
     for number in 1..=3 {
-        let mark = Expired {
+        let mark = DeletionRecord {
             backup_id: id(number).parse().unwrap(),
             by: "lifeboat backup retention".into(),
             reasons: vec!["kept by no rule".into()],

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use kube::api::ListParams;
 use kube::core::DeserializeGuard;
 use kube::{Api, ResourceExt};
-use lifeboat_crds::backup::{Expiry, ExpiryDecision};
+use lifeboat_crds::backup::{ArchiveExpiry, ExpiryDecision};
 use lifeboat_crds::condition::{find, is_true};
 use lifeboat_crds::{BackupId, ConditionType, EtcdBackup, Reason, label};
 use lifeboat_decisions::retention::is_deletion_requested;
@@ -98,7 +98,7 @@ fn state_of(backup: &EtcdBackup) -> RecordState {
     let status = backup.status.as_ref();
     let conditions = status.map_or(&[][..], |status| &status.conditions);
     let expiry = status.and_then(|status| status.expiry.as_ref());
-    let expires = expiry.is_some_and(|Expiry { decision, .. }| *decision == ExpiryDecision::Expire);
+    let expires = expiry.is_some_and(|ArchiveExpiry { decision, .. }| *decision == ExpiryDecision::Expire);
     if backup.metadata.deletion_timestamp.is_some() || is_deletion_requested(backup) || expires || is_deleted(backup) {
         return RecordState::Leaving;
     }

@@ -135,11 +135,11 @@ impl RemnantSweeper<'_> {
         }
         match self.abort_uploads().await {
             Ok(count) => swept.aborted = count,
-            Err(error) => tracing::warn!(%error, "unfinished uploads are not cleared away"),
+            Err(error) => tracing::warn!(%error, "unfinished uploads could not be removed"),
         }
         if swept != SweepResult::default() {
             let SweepResult { removed, aborted } = swept;
-            tracing::info!(removed, aborted, "what nobody can need any more was cleared away");
+            tracing::info!(removed, aborted, "leftovers that no backup needs were removed");
         }
         swept
     }
@@ -200,9 +200,9 @@ impl RemnantSweeper<'_> {
         match error {
             // It stays until its time is over; nobody need hear of that every ten minutes.
             ArchiveTaskError::Store(store) if store.class() == ErrorClass::Held => {
-                tracing::debug!(%backup, %error, "what is left stays");
+                tracing::debug!(%backup, %error, "the leftovers of a backup could not be removed");
             }
-            error => tracing::warn!(%backup, %error, "what is left stays"),
+            error => tracing::warn!(%backup, %error, "the leftovers of a backup could not be removed"),
         }
     }
 }

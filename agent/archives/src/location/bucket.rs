@@ -11,7 +11,7 @@ use lifeboat_crds::location::{
 };
 use lifeboat_crds::reference::{KeySelector, ObjectName};
 use lifeboat_storage::{
-    AzureConfig, AzureEnvironment, AzureKeys, AzureStore, Credentials, GcsConfig, GcsKey, GcsStore, ObjectStore,
+    AzureConfig, AzureEnvironment, AzureKeys, AzureStore, GcsConfig, GcsKey, GcsStore, ObjectStore, S3Credentials,
     S3Store, StoreError,
 };
 use zeroize::Zeroizing;
@@ -35,7 +35,7 @@ pub enum LocationBucket<'a> {
 #[derive(Clone, Debug)]
 pub enum BucketKeys {
     /// Of an S3 store.
-    S3(Credentials),
+    S3(S3Credentials),
     Azure(AzureKeys),
     /// Of Google.
     Gcs(GcsKey),
@@ -45,7 +45,7 @@ impl BucketKeys {
     /// The text of a file of keys, as a host keeps it.
     pub fn to_text(&self) -> Zeroizing<String> {
         Zeroizing::new(match self {
-            Self::S3(Credentials { access_key_id, secret_access_key, session_token }) => {
+            Self::S3(S3Credentials { access_key_id, secret_access_key, session_token }) => {
                 let token = session_token.as_ref().map(|token| format!("AWS_SESSION_TOKEN={token}\n"));
                 format!(
                     "AWS_ACCESS_KEY_ID={access_key_id}\nAWS_SECRET_ACCESS_KEY={secret_access_key}\n{}",
@@ -158,7 +158,7 @@ impl<'a> LocationBucket<'a> {
         let entries = entries.iter().map(|(key, value)| (key.as_str(), value.as_str()));
         let named = |error: StoreError| match error {
             StoreError::CredentialsMissing { words } => LocationError::CredentialsMissing(format!(
-                "Secret {name:?} (spec.{}.credentialsSecretRef) does not open the store: {words}",
+                "Secret {name:?} (spec.{}.credentialsSecretRef) cannot be used for the store: {words}",
                 self.field()
             )),
             error => error.into(),
@@ -178,7 +178,8 @@ impl<'a> LocationBucket<'a> {
     ) -> Result<Arc<dyn ObjectStore>, StoreError> {
         check_spec(self)?;
         let ca_bundle_pem = ca.map(String::into_bytes);
-        let other = || StoreError::InvalidConfiguration { words: "these keys are of another kind of store".to_owned() };
+        let other =
+            || StoreError::InvalidConfiguration { words: "these keys are for another kind of store".to_owned() };
         Ok(match (self, keys) {
             (Self::S3(s3), None) => Arc::new(S3Store::connect(s3_config(s3, None, ca_bundle_pem)).await?),
             (Self::S3(s3), Some(BucketKeys::S3(keys))) => {

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::Secret;
-use lifeboat_storage::Credentials;
+use lifeboat_storage::S3Credentials;
 
 use super::LocationError;
 
@@ -32,14 +32,14 @@ fn meaning_of(name: &str) -> Option<&'static str> {
 }
 
 /// The keys among named values; else which of them is missing. Of several names for one thing that of AWS counts.
-fn choose_keys(values: &BTreeMap<String, String>) -> Result<Credentials, &'static str> {
+fn choose_keys(values: &BTreeMap<String, String>) -> Result<S3Credentials, &'static str> {
     let value = |wanted: &'static str| {
         let others = || values.iter().filter(|(name, _)| meaning_of(name) == Some(wanted)).map(|(_, value)| value);
         // Two different ones tell nothing.
         let only = || others().next().filter(|first| others().all(|other| other == *first));
         values.get(wanted).or_else(only).map(|value| value.trim().to_owned())
     };
-    Ok(Credentials {
+    Ok(S3Credentials {
         access_key_id: value(ACCESS_KEY_ID).ok_or(ACCESS_KEY_ID)?,
         secret_access_key: value(SECRET_ACCESS_KEY).ok_or(SECRET_ACCESS_KEY)?,
         session_token: value(SESSION_TOKEN).filter(|token| !token.is_empty()),
@@ -47,7 +47,7 @@ fn choose_keys(values: &BTreeMap<String, String>) -> Result<Credentials, &'stati
 }
 
 /// The keys in a text of lines `name=value` or `name: value`: an env file, the file of AWS' tools, rclone's.
-pub fn parse_keys(text: &str) -> Result<Credentials, &'static str> {
+pub fn parse_keys(text: &str) -> Result<S3Credentials, &'static str> {
     if let Ok(values) = serde_json::from_str::<BTreeMap<String, serde_json::Value>>(text) {
         let texts = values.into_iter().filter_map(|(name, value)| Some((name, value.as_str()?.to_owned())));
         // Others stand deeper, each on a line of its own.
@@ -97,7 +97,7 @@ pub(super) fn entries_of(secret: &Secret) -> BTreeMap<String, String> {
 
 /// The keys of a Secret, from an API server or as people write it. A line break at the end, as `echo KEY | base64`
 /// leaves it, is no part of a key.
-pub fn credentials_of(name: &str, secret: &Secret) -> Result<Credentials, LocationError> {
+pub fn credentials_of(name: &str, secret: &Secret) -> Result<S3Credentials, LocationError> {
     let values = entries_of(secret);
     choose_keys(&values).or_else(|missing| {
         let within = values.values().find_map(|text| parse_keys(text).ok());
@@ -116,7 +116,7 @@ mod tests {
     use super::*;
     use crate::location::tests::secret;
 
-    fn read(credentials: Credentials) -> (String, String, Option<String>) {
+    fn read(credentials: S3Credentials) -> (String, String, Option<String>) {
         (credentials.access_key_id, credentials.secret_access_key, credentials.session_token)
     }
 

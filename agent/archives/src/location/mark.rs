@@ -41,7 +41,7 @@ pub async fn read_mark(
     if let Err(error) = store.put(&key, mark, PutMode::CreateNew).await
         && !matches!(error, StoreError::AlreadyExists { .. })
     {
-        tracing::debug!(%error, "the directory got no mark");
+        tracing::debug!(%error, "the marker file could not be written to the directory");
         return Ok(None);
     }
     // Another master may have been first.
@@ -91,7 +91,7 @@ async fn read(store: &dyn ObjectStore, key: &ObjectKey) -> Result<Option<String>
     let text = String::from_utf8_lossy(&bytes).trim().to_owned();
     if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         let words =
-            "it is not the mark that a probe leaves there: remove it, and the next probe makes another".to_owned();
+            "it is not the marker file that a probe writes: remove it, and the next probe writes a new one".to_owned();
         return Err(StoreError::Corrupt { store: store.describe(), key: key.clone(), words });
     }
     Ok(Some(text))

@@ -54,7 +54,8 @@ impl LocationProber {
             Ok(Ok(())) => {}
             Ok(Err(error)) => result.error = Some(TaskError::new(error.reason(), error.to_string())),
             Err(_elapsed) => {
-                let words = format!("the store did not answer everything asked within {} s", PROBE_LIMIT.as_secs());
+                let words =
+                    format!("the store did not answer all requests of the probe within {} s", PROBE_LIMIT.as_secs());
                 result.error = Some(TaskError::new(Reason::LocationUnavailable, words));
             }
         }
@@ -97,7 +98,10 @@ impl LocationProber {
         let masters = match self.opener.fetch_members().await {
             Ok(members) => live_hosts(&members, now),
             Err(error) => {
-                tracing::warn!(%error, "masters that are new are not added to owner.json");
+                tracing::warn!(
+                    %error,
+                    "the EtcdMembers could not be listed, so new masters are not added to owner.json"
+                );
                 Vec::new()
             }
         };
@@ -125,7 +129,7 @@ async fn try_writing(store: &dyn ObjectStore, host: &HostId, is_thorough: bool) 
     store.put(&key, written.clone(), PutMode::Overwrite).await?;
     let read = store.get_small(&key, written.len()).await?;
     if read != written {
-        let words = "it reads other than it was written a moment before".to_owned();
+        let words = "the test object that was read back differs from what was just written".to_owned();
         return Err(StoreError::Corrupt { store: store.describe(), key, words });
     }
     // What is wanted for archives alone, such as their storage class, is refused as one is begun.

@@ -12,7 +12,7 @@ pub fn check_spec(location: &LocationBucket<'_>) -> Result<(), StoreError> {
     if let LocationBucket::S3(S3Location { region: Some(region), .. }) = location
         && region.contains(|c: char| !c.is_ascii_graphic())
     {
-        return refuse(format!("spec.s3.region {region:?} is no region: write its code, such as eu-central-1"));
+        return refuse(format!("spec.s3.region {region:?} is not a region: write its code, such as eu-central-1"));
     }
     // One with a password or a signature is refused later, without repeating it.
     let Some(endpoint) = location.endpoint().filter(|endpoint| !endpoint.contains(['@', '?'])) else { return Ok(()) };
@@ -24,8 +24,8 @@ pub fn check_spec(location: &LocationBucket<'_>) -> Result<(), StoreError> {
     };
     match other {
         Some(other) => refuse(format!(
-            "spec.{kind}.endpoint {endpoint:?} holds the {field}, which spec.{kind}.{field} says: write {other:?}, \
-             and what follows the {field} into spec.{kind}.prefix"
+            "spec.{kind}.endpoint {endpoint:?} includes the {field}, which belongs in spec.{kind}.{field} only: set \
+             the endpoint to {other:?}, and put any path after the {field} into spec.{kind}.prefix"
         )),
         None => Ok(()),
     }

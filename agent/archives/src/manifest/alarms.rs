@@ -50,13 +50,22 @@ fn words(alarms: &[ManifestAlarm], name_of: impl Fn(&str) -> Option<String>, sou
         words.push(match (named, source) {
             (None, _) => "CORRUPT for all members, as etcd could not tell whose data is right".to_owned(),
             (Some(named), Some(source)) if named.iter().any(|name| name == source) => {
-                format!("CORRUPT for {}, and it was taken from {source}: its data may be wrong", named.join(", "))
+                format!(
+                    "CORRUPT for {}, and the snapshot was taken from {source}: its data may be wrong",
+                    named.join(", ")
+                )
             }
             (Some(named), Some(source)) => {
-                format!("CORRUPT for {}; it was taken from {source}, which etcd held for sound", named.join(", "))
+                format!(
+                    "CORRUPT for {}; the snapshot was taken from {source}, which had no such alarm",
+                    named.join(", ")
+                )
             }
             (Some(named), None) => {
-                format!("CORRUPT for {}; if it was taken from there, its data may be wrong", named.join(", "))
+                format!(
+                    "CORRUPT for {}; if the snapshot was taken from such a member, its data may be wrong",
+                    named.join(", ")
+                )
             }
         });
     }
@@ -90,8 +99,11 @@ mod tests {
     #[test]
     fn it_is_said_whether_the_backup_came_from_a_member_that_etcd_doubts() {
         for (alarms, expected) in [
-            (json!([{"kind": "CORRUPT", "memberId": "0a"}]), "it was taken from m1: its data may be wrong"),
-            (json!([{"kind": "CORRUPT", "memberId": "0b"}]), "CORRUPT for m2; it was taken from m1, which etcd"),
+            (json!([{"kind": "CORRUPT", "memberId": "0a"}]), "the snapshot was taken from m1: its data may be wrong"),
+            (
+                json!([{"kind": "CORRUPT", "memberId": "0b"}]),
+                "CORRUPT for m2; the snapshot was taken from m1, which had no",
+            ),
             (json!([{"kind": "CORRUPT", "memberId": "0c"}]), "CORRUPT for 0c;"),
             (json!([{"kind": "CORRUPT", "memberId": "0b"}, {"kind": "CORRUPT"}]), "all members"),
             (json!([{"kind": "NOSPACE", "memberId": "0a"}]), "NOSPACE, as the database was full"),

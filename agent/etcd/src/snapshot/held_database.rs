@@ -59,7 +59,8 @@ impl SnapshotStream {
         if self.size < SMALLEST {
             return Ok(());
         }
-        let told = self.first.as_deref().and_then(newest_transaction).ok_or("its first page is no meta page")?;
+        let told =
+            self.first.as_deref().and_then(newest_transaction).ok_or("its first page is not a bbolt meta page")?;
         let path = path.to_owned();
         let opening = tokio::task::spawn_blocking(move || {
             open(&path, told).map_err(|error| format!("{}: {error}", path.display()))
@@ -163,7 +164,7 @@ impl HeldDatabaseFile {
     fn check_held(&self) -> io::Result<()> {
         let Self { file, connection } = self;
         if !connection.is_open() {
-            return Err(io::Error::other("the etcd that held it has ended"));
+            return Err(io::Error::other("the etcd process that had it open has exited"));
         }
         check_lock(file)
     }

@@ -47,7 +47,8 @@ impl KubeletUnit {
     fn state(&self, before: Option<&Self>) -> KubeletState {
         if self.load != "loaded" {
             let words = format!(
-                "the kubelet is to be restarted, and systemd calls kubelet.service {}: it must run by that name",
+                "the kubelet must be restarted, but systemd reports kubelet.service as {}: the kubelet must run \
+                 under that unit name",
                 self.load
             );
             return KubeletState::Unable(words);
@@ -63,7 +64,8 @@ impl KubeletUnit {
 }
 
 fn not_running() -> String {
-    "the kubelet here does not run, or ends soon after each start: `journalctl -u kubelet` says why".to_owned()
+    "the kubelet on this master is not running, or exits soon after each start: `journalctl -u kubelet` says why"
+        .to_owned()
 }
 
 /// Why the kubelet of this master would not come back from a restart, in words; nothing where the host has no systemd
@@ -81,7 +83,7 @@ pub async fn find_kubelet_obstacle(root: &HostRoot) -> io::Result<Option<String>
         let unit = KubeletUnit::parse(&shown);
         if unit.load.is_empty() {
             // In a chroot, systemctl ends well and says nothing.
-            return Err(io::Error::other("systemd does not tell how the kubelet is"));
+            return Err(io::Error::other("systemd does not report the state of the kubelet"));
         }
         match unit.state(before.as_ref()) {
             KubeletState::Sound => return Ok(find_ended_certificate(root, Timestamp::now())),

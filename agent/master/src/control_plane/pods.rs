@@ -38,10 +38,10 @@ pub enum StaticPodFilesError {
     Write(#[from] FileWriteError),
     #[error("no manifest in {directory} starts {program}", directory = .directory.display())]
     Missing { directory: PathBuf, program: &'static str },
-    #[error("{one} and {other} both start {program}: take one of them away", one = .one.display(),
+    #[error("{one} and {other} both start {program}: remove one of them", one = .one.display(),
         other = .other.display())]
     Twice { one: PathBuf, other: PathBuf, program: &'static str },
-    #[error("{path} is no list of manifests", path = .0.display())]
+    #[error("{path} is not a list of manifests", path = .0.display())]
     BadList(PathBuf),
     #[error("{0}")]
     Open(String),
@@ -137,8 +137,8 @@ impl StaticPodFiles {
             let opened = std::fs::File::open(&path).map_err(StaticPodFilesError::disk("read", &path))?;
             // File systems without such flags have no immutable files.
             if ioctl_getflags(&opened).is_ok_and(|flags| flags.intersects(IFlags::IMMUTABLE | IFlags::APPEND)) {
-                let source = io::Error::other("it is immutable: `chattr -i -a` on it");
-                return Err(StaticPodFilesError::Disk { step: "taken away", path, source });
+                let source = io::Error::other("it is immutable: run `chattr -i -a` on it");
+                return Err(StaticPodFilesError::Disk { step: "removed", path, source });
             }
         }
         Ok(())
@@ -371,7 +371,7 @@ fn copy(from: &Path, to: &Path) -> Result<(), StaticPodFilesError> {
 }
 
 fn mode_of(path: &Path) -> Result<u32, StaticPodFilesError> {
-    let metadata = std::fs::metadata(path).map_err(StaticPodFilesError::disk("looked at", path))?;
+    let metadata = std::fs::metadata(path).map_err(StaticPodFilesError::disk("inspected", path))?;
     Ok(metadata.permissions().mode() & 0o7777)
 }
 

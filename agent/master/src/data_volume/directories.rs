@@ -20,11 +20,11 @@ pub fn inode_number(path: &Path) -> Result<Option<u64>, DataVolumeError> {
     match path.symlink_metadata() {
         Ok(metadata) if metadata.is_dir() => Ok(Some(metadata.ino())),
         Ok(_) => Err(DataVolumeError::Layout(format!(
-            "{} is no directory: lifeboat changes places of directories only",
+            "{} is not a directory: a restore can only swap directories",
             path.display()
         ))),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(DataVolumeError::disk("looked at", path)(error)),
+        Err(error) => Err(DataVolumeError::disk("inspected", path)(error)),
     }
 }
 
@@ -51,15 +51,18 @@ pub fn check_data_movable(place: &EtcdDirectories) -> Result<(), DataVolumeError
     check_movable(&member)?;
     if let Some(mount) = find_mount_below(&member)? {
         return Err(DataVolumeError::Layout(format!(
-            "{} is a mount point within etcd's data: it would go aside with the old data, and at the next boot cover \
-             the new. Unmount it with etcd stopped, and take it out of /etc/fstab; a disk for the WAL alone is given \
-             to etcd by --wal-dir",
+            "{} is a mount point within etcd's data: a restore would move it aside with the old data, and after the \
+             next boot it would hide the restored data. Stop etcd, unmount it and remove it from /etc/fstab; to keep \
+             the WAL on its own disk, use etcd's --wal-dir",
             mount.display()
         )));
     }
     let Some(wal) = &place.wal_dir else { return Ok(()) };
     if wal.starts_with(&member) {
-        return Err(DataVolumeError::Layout(format!("the WAL directory {} lies within etcd's own", wal.display())));
+        return Err(DataVolumeError::Layout(format!(
+            "the WAL directory {} is inside etcd's own member directory",
+            wal.display()
+        )));
     }
     check_movable(wal)
 }
@@ -71,15 +74,15 @@ fn check_movable(path: &Path) -> Result<(), DataVolumeError> {
         return Ok(());
     }
     Err(DataVolumeError::Layout(format!(
-        "{} is a mount point, which cannot change places with another directory: where it is one only in etcd's pod, \
-         restore on the host with --perform; else have etcd use a directory below it",
+        "{} is a mount point, which cannot be swapped with another directory: if it is a mount point only in etcd's \
+         pod, restore on the master itself with --perform; otherwise have etcd use a directory below it",
         path.display()
     )))
 }
 
 /// The first mount point below a directory, if it is there. What another mount covers is listed too, and does no harm.
 fn find_mount_below(directory: &Path) -> Result<Option<PathBuf>, DataVolumeError> {
-    let found = none_if_missing(directory.canonicalize()).map_err(DataVolumeError::disk("looked at", directory))?;
+    let found = none_if_missing(directory.canonicalize()).map_err(DataVolumeError::disk("inspected", directory))?;
     let Some(directory) = found else { return Ok(None) };
     let mounts = std::fs::read(MOUNTS).map_err(DataVolumeError::disk("read", Path::new(MOUNTS)))?;
     let is_seen = |point: &PathBuf| {
@@ -106,7 +109,7 @@ fn mount_points(mounts: &[u8]) -> impl Iterator<Item = PathBuf> {
 
 /// The mount and the device of a directory; two binds of one file system are two mounts, and no rename goes across.
 fn mount_of(path: &Path) -> Result<(u64, u64), DataVolumeError> {
-    let failed = DataVolumeError::disk("looked at", path);
+    let failed = DataVolumeError::disk("inspected", path);
     let device = match path.metadata() {
         Ok(metadata) => metadata.dev(),
         Err(error) => return Err(failed(error)),

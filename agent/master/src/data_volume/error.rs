@@ -13,8 +13,8 @@ pub enum DataVolumeError {
     Write(#[from] FileWriteError),
     #[error("{path} is not a journal of this version of lifeboat: {words}", path = .path.display())]
     BadJournal { path: PathBuf, words: String },
-    #[error("{path} has {available} bytes free and needs {needed}: make room, nothing was changed. Old data of \
-         earlier restores is shown by `lifeboat etcd restore --status`; what is not needed any more may be removed",
+    #[error("{path} has {available} bytes free and needs {needed}: make room, nothing was changed. `lifeboat etcd \
+         restore --status` lists the old data of earlier restores, which you may remove if you no longer need it",
              path = .path.display())]
     NoSpace { path: PathBuf, available: u64, needed: u64 },
     #[error("{0}")]

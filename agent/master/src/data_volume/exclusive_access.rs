@@ -33,7 +33,7 @@ pub fn lock_node(place: &EtcdDirectories) -> Result<DatabaseLock, DataVolumeErro
     let opened = OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(0o600).open(&path);
     let file = opened.map_err(DataVolumeError::disk("opened", &path))?;
     crashsafe::inherit_owner(&file, &path)?;
-    try_lock(file, &path, "another lifeboat is at work on this node's etcd data; wait for it")
+    try_lock(file, &path, "another lifeboat process is working on this master's etcd data; wait for it")
 }
 
 /// Takes the lock that etcd holds on its database while it runs; nothing where there is no database.

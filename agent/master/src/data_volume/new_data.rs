@@ -27,7 +27,7 @@ impl DataOwner {
     pub fn of(place: &EtcdDirectories) -> Result<Self, DataVolumeError> {
         let candidates = [place.member(), place.data_dir.clone()];
         let path = candidates.iter().find(|path| path.exists()).unwrap_or(&place.data_dir);
-        let metadata = std::fs::metadata(path).map_err(DataVolumeError::disk("looked at", path))?;
+        let metadata = std::fs::metadata(path).map_err(DataVolumeError::disk("inspected", path))?;
         Ok(Self { uid: metadata.uid(), gid: metadata.gid() })
     }
 

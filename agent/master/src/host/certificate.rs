@@ -87,7 +87,7 @@ fn parse_first<T>(bytes: &[u8], read: impl FnOnce(&X509Certificate<'_>) -> Resul
             return read(&pem.parse_x509().map_err(|error| error.to_string())?);
         }
     }
-    Err("no block BEGIN CERTIFICATE".to_owned())
+    Err("it has no BEGIN CERTIFICATE block".to_owned())
 }
 
 #[cfg(any(test, feature = "fixtures"))]

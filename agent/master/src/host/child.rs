@@ -47,7 +47,7 @@ pub fn exec_program(parent: i32, words: &[OsString]) -> std::io::Error {
     }
     // The parent may have died before the kernel was asked.
     if getppid().map(Pid::as_raw_nonzero).map(i32::from) != Some(parent) {
-        return std::io::Error::other("whoever started this is gone");
+        return std::io::Error::other("the parent process has exited");
     }
     Command::new(program).args(arguments).exec()
 }

@@ -129,7 +129,7 @@ fn rename_new(from: &Path, to: &Path) -> Result<bool, FileWriteError> {
 
 /// The same where a rename always replaces: whoever takes the name between the look and the rename loses his file.
 fn rename_if_free(from: &Path, to: &Path) -> Result<bool, FileWriteError> {
-    if none_if_missing(to.symlink_metadata()).map_err(FileWriteError::at("looked at", to))?.is_some() {
+    if none_if_missing(to.symlink_metadata()).map_err(FileWriteError::at("inspected", to))?.is_some() {
         return Ok(false);
     }
     std::fs::rename(from, to).map_err(FileWriteError::at("renamed into place", to))?;

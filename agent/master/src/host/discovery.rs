@@ -277,8 +277,8 @@ pub fn discover(facts: &HostFacts, overrides: &EtcdOverrides) -> EtcdDiscovery {
         read_etcd(server, facts, &mut found);
     } else if let Some(url) = platform::etcd_of_service(facts, &servers, found.platform) {
         found.remarks.push(format!(
-            "no manifest in {} runs etcd, and the API server uses one on this host: it is taken for a service, \
-             reached at {url} with the API server's certificate",
+            "no manifest in {} runs etcd, but the API server uses an etcd on this master: assuming that it runs as a \
+             service, and connecting to {url} with the API server's certificate",
             facts.manifest_dir.display()
         ));
         found.endpoint = Some(url);
@@ -299,7 +299,8 @@ pub fn discover(facts: &HostFacts, overrides: &EtcdOverrides) -> EtcdDiscovery {
     found.restore_problems.extend(found.volume_conflict.take());
     if found.endpoint.as_deref().is_some_and(|url| url.starts_with("https://")) && found.credentials.is_empty() {
         found.problems.push(
-            "no client certificate for etcd is known on this host: give --etcd-ca, --etcd-cert and --etcd-key".into(),
+            "no client certificate for etcd was found on this master: give --etcd-ca, --etcd-cert and --etcd-key"
+                .into(),
         );
     }
     found
@@ -317,8 +318,8 @@ fn apply_overrides(overrides: &EtcdOverrides, facts: &HostFacts, found: &mut Etc
         let served = loopback_urls(&found.listen_client_urls);
         if found.alone_problem.is_none() && !served.iter().any(|served| served == url.trim_end_matches('/')) {
             found.alone_problem = Some(format!(
-                "a restore runs etcd for this host alone at {}, and --etcd-endpoint is {url}: omit that flag, or \
-                 give one of these",
+                "during a restore etcd listens only at {}, but --etcd-endpoint is {url}: omit that flag, or give one \
+                 of those URLs",
                 served.join(" and ")
             ));
         }
@@ -336,7 +337,7 @@ fn apply_overrides(overrides: &EtcdOverrides, facts: &HostFacts, found: &mut Etc
                 .filter_map(|(flag, path)| path.is_none().then_some(flag))
                 .collect();
             found.problems.push(format!(
-                "the files to reach etcd with go together: {} not given",
+                "--etcd-ca, --etcd-cert and --etcd-key must be given together: {} not given",
                 if missing.len() == 1 {
                     format!("{} is", missing[0])
                 } else {
@@ -370,7 +371,7 @@ pub fn restore_obstacle(discovery: &EtcdDiscovery) -> Option<String> {
     words.extend(discovery.ended_certificates.as_deref());
     words.extend(discovery.twice.iter().map(String::as_str));
     words.extend(discovery.is_wal_volume.then_some(
-        "the directory of the WAL is the root of a volume of its own and cannot change places with another one",
+        "the WAL directory is the root of its own volume, so a restore cannot swap it with another directory",
     ));
     (!words.is_empty()).then(|| words.join("; ").chars().take(1_024).collect())
 }

@@ -7,10 +7,7 @@ use std::io;
 pub fn decode_text(bytes: Vec<u8>) -> io::Result<String> {
     let text = decode_utf16(&bytes).unwrap_or_else(|| String::from_utf8(bytes).ok());
     text.ok_or_else(|| {
-        io::Error::new(
-            io::ErrorKind::InvalidData,
-            "it is no text in UTF-8, and the kubelet takes no other: save it anew",
-        )
+        io::Error::new(io::ErrorKind::InvalidData, "it is not UTF-8 text, which the kubelet requires: save it as UTF-8")
     })
 }
 

@@ -44,7 +44,7 @@ pub fn entry_obstacle(program: &Path) -> Option<String> {
     match std::fs::metadata(&path) {
         Ok(_) => None,
         Err(error) => Some(format!(
-            "{} cannot be started on the host from the agent's pod ({error}): set agent.restore.enabled in the \
+            "{} cannot be started on this master from the agent's pod ({error}): set agent.restore.enabled in the \
              chart's values, which also needs agent.hostTools.install",
             program.display()
         )),

@@ -21,8 +21,8 @@ use super::discovery::{
     volumes_to_compare, wanted_config_file,
 };
 use super::encoding::decode_text;
-use super::ended_certificates::find_ended_certificates;
 use super::endpoint::{host_and_port, reachable_urls};
+use super::expired_certificates::find_expired_certificates;
 pub use super::kubelet::configured_manifest_dir;
 use super::kubelet::find_manifest_dir;
 
@@ -148,7 +148,7 @@ pub fn read_host(options: &HostOptions) -> HostView {
         .collect();
     if discovery.manifest.is_some() {
         discovery.ended_certificates =
-            find_ended_certificates(root, &discovery.shown_certificates, &clients, Timestamp::now());
+            find_expired_certificates(root, &discovery.shown_certificates, &clients, Timestamp::now());
     }
     HostView { discovery, endpoint, not_after: view_not_after }
 }
@@ -166,8 +166,8 @@ fn prefer_named_endpoint(root: &HostRoot, discovery: &mut EtcdDiscovery) {
     let Some(url) = urls.into_iter().find(is_named) else { return };
     let unnamed = discovery.endpoint.replace(url).unwrap_or_default();
     discovery.alone_problem.get_or_insert(format!(
-        "a restore runs etcd for this host alone at {unnamed}, and etcd's certificate does not name that address: \
-         make one that does (kubeadm: remove it and its key, then `kubeadm init phase certs etcd-server`)"
+        "during a restore etcd listens only at {unnamed}, and etcd's certificate does not name that address: issue \
+         one that does (kubeadm: remove the certificate and its key, then run `kubeadm init phase certs etcd-server`)"
     ));
 }
 
@@ -197,7 +197,7 @@ pub fn is_one_directory(root: &HostRoot, one: &Path, other: &Path) -> bool {
 fn read_etcd_config(root: &HostRoot, path: &Path) -> Result<String, String> {
     match read_small(&root.resolve(path)) {
         Ok(Some(text)) => Ok(text),
-        Ok(None) => Err(format!("{} is no file", path.display())),
+        Ok(None) => Err(format!("{} is not a file", path.display())),
         Err(error) => Err(format!("{} cannot be read: {error}", path.display())),
     }
 }
@@ -309,8 +309,8 @@ fn choose_credentials(root: &HostRoot, candidates: &[CredentialFiles]) -> Result
         return Ok(None);
     }
     Err(format!(
-        "no client certificate for etcd: {} {} not exist on this host; on kubeadm `kubeadm init phase certs \
-         etcd-healthcheck-client` makes one, else give --etcd-ca, --etcd-cert and --etcd-key",
+        "no client certificate for etcd: {} {} not exist on this master; on kubeadm `kubeadm init phase certs \
+         etcd-healthcheck-client` makes one; otherwise give --etcd-ca, --etcd-cert and --etcd-key",
         missing.join(" and "),
         if missing.len() == 1 { "does" } else { "do" },
     ))

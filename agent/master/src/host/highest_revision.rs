@@ -17,7 +17,7 @@ const WRITE_EVERY: Duration = Duration::from_secs(60);
 pub enum RevisionError {
     #[error("{path} cannot be read: {source}")]
     Unreadable { path: PathBuf, source: io::Error },
-    #[error("{path} does not hold a revision; remove it, the next heartbeat writes it anew")]
+    #[error("{path} does not hold a revision; remove it, and the agent's next heartbeat writes it again")]
     NotANumber { path: PathBuf },
     #[error(transparent)]
     Write(#[from] FileWriteError),

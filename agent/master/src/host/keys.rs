@@ -50,9 +50,9 @@ pub enum HostKeysError {
     NotAKey { path: PathBuf, source: SigningKeyError },
     #[error(transparent)]
     Write(#[from] FileWriteError),
-    #[error("this host has a key already, and it is not replaced: {path}", path = .0.display())]
+    #[error("this machine already has a key, which is not replaced: {path}", path = .0.display())]
     Exists(PathBuf),
-    #[error("the system gives no randomness: {0}")]
+    #[error("the system's random number generator failed: {0}")]
     Randomness(String),
 }
 
@@ -133,7 +133,7 @@ pub fn read_public_keys(path: &Path) -> Result<Vec<PublicKey>, HostKeysError> {
     let public = files(path)?.into_iter().filter(|path| has_extension(path, "pub"));
     let keys: Vec<PublicKey> = public.map(|path| read_public(&path)).collect::<Result<_, _>>()?;
     if keys.is_empty() {
-        return Err(unreadable(io::Error::new(io::ErrorKind::NotFound, "there is no file *.pub in it")));
+        return Err(unreadable(io::Error::new(io::ErrorKind::NotFound, "it contains no *.pub file")));
     }
     Ok(keys)
 }

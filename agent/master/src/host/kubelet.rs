@@ -66,7 +66,10 @@ fn read_told(root: &HostRoot, running: Vec<String>, unreadable: &mut Vec<String>
             Ok(Some(path)) if path.as_os_str().is_empty() => told = None,
             Ok(Some(path)) => told = Some(file.parent().unwrap_or(Path::new("/")).join(path)),
             Ok(None) => {}
-            Err(words) => unreadable.push(format!("{} {words}; what else tells of static pods counts", file.display())),
+            Err(words) => unreadable.push(format!(
+                "{} {words}; the static pod directory is taken from the kubelet's other settings",
+                file.display()
+            )),
         }
     }
     told.filter(|path: &PathBuf| path.is_absolute())
@@ -76,7 +79,7 @@ fn read_config(path: &Path) -> Result<Option<PathBuf>, String> {
     let text = none_if_missing(std::fs::read(path).and_then(decode_text));
     let Some(text) = text.map_err(|error| format!("cannot be read ({error})"))? else { return Ok(None) };
     let config = serde_norway::from_str::<KubeletConfig>(text.trim_start_matches('\u{feff}'));
-    Ok(config.map_err(|error| format!("is not understood ({error})"))?.static_pod_path)
+    Ok(config.map_err(|error| format!("cannot be parsed ({error})"))?.static_pod_path)
 }
 
 /// Drop-ins as the kubelet takes them: files `*.conf`, by name, with those of a directory where its name stands.

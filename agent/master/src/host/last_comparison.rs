@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use lifeboat_crds::member::{Agreement, Divergence};
+use lifeboat_crds::member::{MemberAgreement, MemberDivergence};
 use serde::{Deserialize, Serialize};
 
 use super::crashsafe::{self, FileWriteError};
@@ -15,8 +15,8 @@ const FILE: &str = "comparison.json";
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum ComparisonFinding {
-    Agreement(Agreement),
-    Divergence(Divergence),
+    Agreement(MemberAgreement),
+    Divergence(MemberDivergence),
 }
 
 #[derive(Debug)]
@@ -33,11 +33,21 @@ impl LastComparison {
         let path = state_dir.join(FILE);
         let found = match std::fs::read(&path) {
             Ok(bytes) => serde_json::from_slice(&bytes)
-                .inspect_err(|error| tracing::warn!(path = %path.display(), %error, "it holds no comparison"))
+                .inspect_err(|error| {
+                    tracing::warn!(
+                        path = %path.display(),
+                        %error,
+                        "the saved comparison of etcd's members cannot be parsed, and is ignored"
+                    );
+                })
                 .ok(),
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(error) => {
-                tracing::warn!(path = %path.display(), %error, "whether members differed is not known");
+                tracing::warn!(
+                    path = %path.display(),
+                    %error,
+                    "the saved comparison of etcd's members cannot be read, and is ignored"
+                );
                 None
             }
         };

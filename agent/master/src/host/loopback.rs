@@ -16,17 +16,19 @@ const LISTEN: [&str; 2] = ["listen-client-urls", "listen-client-http-urls"];
 pub fn kept_to_loopback(manifest: &str) -> Result<String, String> {
     let mut document = PodDocument::parse(manifest).map_err(|error| error.to_string())?;
     let pod = StaticPod::of(&document).map_err(|error| error.to_string())?;
-    let container = pod.container_running("etcd").ok_or("no container of etcd's manifest runs it")?;
+    let container = pod.container_running("etcd").ok_or("no container in etcd's manifest runs etcd")?;
     if pod.has_forwarded_ports {
-        return Err("etcd's pod has a network of its own, in which a restore that keeps clients off could not reach \
-                    it either: give it `hostNetwork: true`"
-            .to_owned());
+        return Err(
+            "etcd's pod has its own network, so a restore could not reach etcd while it keeps clients away: give the \
+             pod `hostNetwork: true`"
+                .to_owned(),
+        );
     }
     let clients = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"];
     if let Some(client) = clients.into_iter().find(|client| pod.container_running(client).is_some()) {
         return Err(format!(
-            "etcd and {client} are containers of one pod, and a restore starts etcd before all others: give each a \
-             manifest of its own"
+            "etcd and {client} are containers of one pod, and a restore starts etcd before everything else: give \
+             each its own manifest"
         ));
     }
     let told = parse_arguments(container, Some("ETCD_"));
@@ -34,23 +36,23 @@ pub fn kept_to_loopback(manifest: &str) -> Result<String, String> {
         if container.is_shell() { Some("a shell") } else { told.get("config-file").map(|_| "a configuration file") };
     if let Some(hidden) = hidden {
         return Err(format!(
-            "etcd is started with {hidden}, so a restore cannot keep clients off data that is not decided upon yet: \
-             give etcd's settings as arguments in its manifest"
+            "etcd is started with {hidden}, so a restore cannot keep clients away until the restored data is \
+             accepted: give etcd's settings as arguments in its manifest"
         ));
     }
     for flag in LISTEN {
         if told.is_hidden(flag) {
             return Err(format!(
-                "--{flag} gets its value from elsewhere (valueFrom or envFrom), so a restore cannot keep clients off \
-                 data that is not decided upon yet: write the value itself into etcd's manifest"
+                "--{flag} gets its value from elsewhere (valueFrom or envFrom), so a restore cannot keep clients \
+                 away until the restored data is accepted: write the value itself into etcd's manifest"
             ));
         }
         let urls = if flag == LISTEN[0] { told.listen_client_urls() } else { told.urls(flag) };
         let own = loopback_urls(&urls);
         if own.is_empty() && !urls.is_empty() {
             return Err(format!(
-                "etcd does not listen on the host's own address (127.0.0.1 or [::1]), so clients cannot be kept off \
-                 data that is not decided upon yet: add it to --{flag}"
+                "etcd does not listen on loopback (127.0.0.1 or [::1]), which a restore needs to keep clients away \
+                 until the restored data is accepted: add it to --{flag}"
             ));
         }
         if own != urls {

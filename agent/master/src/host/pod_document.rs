@@ -67,8 +67,8 @@ impl PodDocument {
                 if let Value::Number(_) | Value::Bool(_) = value {
                     let text = plain(value);
                     return Err(InvalidPodError(format!(
-                        "an argument or variable is {text} without quotes, and the kubelet takes text alone: write \
-                         \"{text}\""
+                        "an argument or variable is {text} without quotes, and the kubelet accepts only strings: \
+                         write \"{text}\""
                     )));
                 }
             }
@@ -130,7 +130,7 @@ impl PodDocument {
 fn read_json(text: &str) -> Result<Value, InvalidPodError> {
     serde_json::from_str(text).map(|LenientYaml(value)| value).map_err(|error| {
         InvalidPodError(format!(
-            "it begins with a brace, which makes it JSON for the kubelet, and as JSON it is wrong: {error}"
+            "it begins with a brace, so the kubelet reads it as JSON, and it is not valid JSON: {error}"
         ))
     })
 }
@@ -375,10 +375,10 @@ mod tests {
             (pod("    command:\n\t- etcd\n"), "a tab"),
             (pod("    command: [etcd]\n    env: [{name: ETCD_AUTO_COMPACTION_RETENTION, value: 1}]\n"), "write \"1\""),
             (pod("    args: [--client-cert-auth, true]\n"), "write \"true\""),
-            ("{apiVersion: v1, kind: Pod, spec: {containers: []}}".to_owned(), "makes it JSON"),
+            ("{apiVersion: v1, kind: Pod, spec: {containers: []}}".to_owned(), "reads it as JSON"),
             (
                 "{\"apiVersion\": \"v1\", \"kind\": \"Pod\", \"spec\": {\"containers\": []},}".to_owned(),
-                "makes it JSON",
+                "reads it as JSON",
             ),
         ] {
             let said = PodDocument::parse(&text).unwrap_err().to_string();

@@ -67,7 +67,7 @@ pub enum UnmappedPathError {
     NotHostPath { path: PathBuf, volume: String },
     #[error("{path} lies in volume {volume:?}, which the manifest mounts but does not define")]
     NoSuchVolume { path: PathBuf, volume: String },
-    #[error("{path} lies in volume {volume:?}, at a subPathExpr that holds more than the manifest tells")]
+    #[error("{path} is in volume {volume:?}, at a subPathExpr that cannot be resolved from the manifest alone")]
     HiddenSubPath { path: PathBuf, volume: String },
     #[error("{0} is not an absolute path, and the manifest has no workingDir")]
     NotAbsolute(PathBuf),

@@ -10,31 +10,32 @@ use crate::host::files::{HostOptions, HostRoot};
 /// Where etcd is found, for layouts that are not understood by themselves.
 #[derive(Clone, Debug, clap::Args)]
 pub struct HostArguments {
-    /// Where the host's file system is seen by this process.
+    /// Where this process sees the master's root file system.
     #[arg(long, env = "LIFEBOAT_HOST_ROOT", default_value = "/")]
     pub(super) host_root: PathBuf,
-    /// Directory of the static pods on the host. Without it, the kubelet's own setting.
+    /// Directory of the static pod manifests on this master. Without it, the kubelet's own setting.
     #[arg(long, env = "LIFEBOAT_MANIFEST_DIR")]
     pub(super) manifest_dir: Option<PathBuf>,
-    /// Client URL of this node's own etcd member.
+    /// Client URL of this master's own etcd member.
     #[arg(long, env = "LIFEBOAT_ETCD_ENDPOINT")]
     etcd_endpoint: Option<String>,
-    /// CA that signed etcd's server certificate; path on the host.
+    /// CA that signed etcd's server certificate; path on this master.
     #[arg(long, env = "LIFEBOAT_ETCD_CA")]
     etcd_ca: Option<PathBuf>,
-    /// Client certificate for etcd; path on the host.
+    /// Client certificate for etcd; path on this master.
     #[arg(long, env = "LIFEBOAT_ETCD_CERT")]
     etcd_cert: Option<PathBuf>,
-    /// Its key; path on the host.
+    /// Key of that client certificate; path on this master.
     #[arg(long, env = "LIFEBOAT_ETCD_KEY")]
     etcd_key: Option<PathBuf>,
-    /// etcd's data directory on the host.
+    /// etcd's data directory on this master.
     #[arg(long, env = "LIFEBOAT_DATA_DIR")]
     data_dir: Option<PathBuf>,
-    /// Names of the services of a Kublr master, where they differ: Kublr's own, its kubelet's, that of containers.
+    /// Names of a Kublr master's three services, if they are not the usual ones: Kublr, its kubelet, the container
+    /// runtime.
     #[arg(long, env = "LIFEBOAT_KUBLR_SERVICES", value_name = "KUBLR,KUBELET,DOCKER", value_parser = parse_services)]
     kublr_services: Option<String>,
-    /// This program on the host, for what must outlive the agent's container.
+    /// Path of lifeboat on this master, for work that must outlive the agent's container.
     #[arg(long, env = "LIFEBOAT_HOST_PROGRAM", default_value = "/opt/lifeboat/bin/lifeboat", hide = true)]
     host_program: PathBuf,
 }

@@ -7,7 +7,7 @@ use std::hash::BuildHasher;
 use super::HashKvError;
 use super::combine::CombinedCrc;
 use super::index::{EntryRuns, IndexedEntry};
-use super::scratch::Scratch;
+use super::scratch::HashKvScratch;
 
 /// Memory for the set of user keys seen, bytes; one bit an entry comes on top.
 pub const SEEN_BYTES: usize = 8 << 20;
@@ -16,7 +16,7 @@ const SEEN_ITEM: usize = 24;
 
 /// The keys of a snapshot as its servers hash them.
 pub struct HashKv {
-    scratch: Box<dyn Scratch>,
+    scratch: Box<dyn HashKvScratch>,
     runs: EntryRuns,
     floor: i64,
     newest: i64,
@@ -30,7 +30,7 @@ impl std::fmt::Debug for HashKv {
 }
 
 impl HashKv {
-    pub(crate) fn new(scratch: Box<dyn Scratch>, runs: EntryRuns, floor: i64, newest: i64) -> Self {
+    pub(crate) fn new(scratch: Box<dyn HashKvScratch>, runs: EntryRuns, floor: i64, newest: i64) -> Self {
         Self { scratch, runs, floor, newest, seen_bytes: SEEN_BYTES }
     }
 

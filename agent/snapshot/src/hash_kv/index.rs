@@ -2,7 +2,7 @@
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::scratch::Scratch;
+use super::scratch::HashKvScratch;
 use crate::protobuf::{FieldValue, MessageFields};
 use crate::record::ChunkedList;
 use crate::revision::Revision;
@@ -52,14 +52,14 @@ impl IndexedEntry {
 
 /// The items in the order of their pages. Once it has failed it takes nothing more.
 pub(crate) struct EntryIndex {
-    scratch: Box<dyn Scratch>,
+    scratch: Box<dyn HashKvScratch>,
     buffer: Vec<u8>,
     next: u32,
     failed: Option<String>,
 }
 
 impl EntryIndex {
-    pub fn new(scratch: Box<dyn Scratch>) -> Self {
+    pub fn new(scratch: Box<dyn HashKvScratch>) -> Self {
         Self { scratch, buffer: Vec::new(), next: 0, failed: None }
     }
 
@@ -98,7 +98,7 @@ impl EntryIndex {
     }
 
     /// What to read from, or why there is nothing.
-    pub fn finish(mut self) -> Result<Box<dyn Scratch>, String> {
+    pub fn finish(mut self) -> Result<Box<dyn HashKvScratch>, String> {
         if self.failed.is_none() {
             self.flush();
         }
@@ -135,7 +135,11 @@ impl EntryRuns {
     }
 
     /// The items from the first to the last.
-    pub(super) fn forward(&self, scratch: &mut dyn Scratch, mut each: impl FnMut(IndexedEntry)) -> std::io::Result<()> {
+    pub(super) fn forward(
+        &self,
+        scratch: &mut dyn HashKvScratch,
+        mut each: impl FnMut(IndexedEntry),
+    ) -> std::io::Result<()> {
         let mut buffer = Vec::new();
         for (first, count) in self.runs.iter() {
             for (from, count) in batches(*first, *count) {
@@ -149,7 +153,7 @@ impl EntryRuns {
     /// The items from the last to the first.
     pub(super) fn backward(
         &self,
-        scratch: &mut dyn Scratch,
+        scratch: &mut dyn HashKvScratch,
         mut each: impl FnMut(IndexedEntry),
     ) -> std::io::Result<()> {
         let mut buffer = Vec::new();
@@ -171,7 +175,7 @@ fn batches(first: u32, count: u32) -> impl DoubleEndedIterator<Item = (u64, usiz
     })
 }
 
-fn read(scratch: &mut dyn Scratch, from: u64, count: usize, buffer: &mut Vec<u8>) -> std::io::Result<()> {
+fn read(scratch: &mut dyn HashKvScratch, from: u64, count: usize, buffer: &mut Vec<u8>) -> std::io::Result<()> {
     buffer.resize(count * ITEM, 0);
     scratch.read_at(from * ITEM as u64, buffer)
 }

@@ -3,7 +3,7 @@
 use std::io::{Error, ErrorKind, Result};
 
 /// Room for the index. An error makes HashKV unavailable, and nothing else.
-pub trait Scratch: Send {
+pub trait HashKvScratch: Send {
     /// Adds bytes at the end.
     ///
     /// # Errors
@@ -38,7 +38,7 @@ impl MemoryScratch {
     }
 }
 
-impl Scratch for MemoryScratch {
+impl HashKvScratch for MemoryScratch {
     fn append(&mut self, mut bytes: &[u8]) -> Result<()> {
         if self.size() + bytes.len() > self.limit {
             return Err(Error::new(ErrorKind::StorageFull, format!("its {} bytes of memory are full", self.limit)));

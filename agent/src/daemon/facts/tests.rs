@@ -154,14 +154,14 @@ fn what_a_restore_would_stumble_over_is_told_before() {
 fn an_expired_certificate_is_named_before_the_words_of_tls() {
     let refused = EtcdError::Untrusted { url: "u".into(), words: "alert".into() };
     let problem = facts(&discovery(), Some(Err(refused)), Some(at("2026-11-23T00:00:00Z"))).problem.unwrap();
-    assert!(problem.starts_with("the client certificate for etcd ended at 2026-11-23T00:00:00Z"), "{problem}");
+    assert!(problem.starts_with("the client certificate for etcd expired at 2026-11-23T00:00:00Z"), "{problem}");
 }
 
 #[test]
 fn a_certificate_is_warned_of_in_its_last_week_only() {
     let warning = |end: &str| certificate_warning(Some(at(end)), at(NOW));
     assert_eq!(warning("2027-01-01T00:00:00Z"), None);
-    assert!(warning("2026-11-28T00:00:00Z").unwrap().contains("ends at"));
-    assert!(warning("2026-11-24T02:59:59Z").unwrap().contains("ended at"));
+    assert!(warning("2026-11-28T00:00:00Z").unwrap().contains("expires at"));
+    assert!(warning("2026-11-24T02:59:59Z").unwrap().contains("expired at"));
     assert_eq!(certificate_warning(None, at(NOW)), None);
 }

@@ -103,11 +103,11 @@ impl ArchiveTaskRunner {
         match done {
             Ok(result) => Some(result),
             Err(error) if error.is_interruption() => {
-                tracing::info!(backup = backup.name_any(), ?errand, "the errand was interrupted");
+                tracing::info!(backup = backup.name_any(), ?errand, "the task was interrupted");
                 None
             }
             Err(error) => {
-                tracing::warn!(backup = backup.name_any(), ?errand, %error, "the errand was not done");
+                tracing::warn!(backup = backup.name_any(), ?errand, %error, "the task on the archive failed");
                 Some(BackupResult::of_error(error.to_task_error()))
             }
         }
@@ -201,7 +201,7 @@ impl ArchiveTaskRunner {
             // The bucket knows of a pin that the API server does not: that is the answer.
             Err(ArchiveTaskError::Pinned(_)) => match place.pin().await? {
                 Some(pin) => Ok(BackupResult::of_pin(PinFacts { reason: Some(pin.reason), time: Time(pin.time) })),
-                None => Err(ArchiveTaskError::Pinned("removed in this moment".to_owned())),
+                None => Err(ArchiveTaskError::Pinned("it was unpinned just now".to_owned())),
             },
             Err(error) => Err(error),
         }
@@ -218,7 +218,7 @@ impl ArchiveTaskRunner {
         let alone = |why: &str| ArchiveTaskError::Alone { name: name.to_owned(), why: why.to_owned() };
         let found = self.opener.fetch_backup(name).await?.ok_or_else(|| alone("there is no such EtcdBackup"))?;
         if !is_remaining(&found) {
-            return Err(alone("its EtcdBackup says that it is not good, or goes too"));
+            return Err(alone("its EtcdBackup is not healthy, or is being deleted too"));
         }
         let (location, place) = beside;
         let place = if found.spec.location_ref.name == location {
@@ -531,7 +531,7 @@ mod tests {
         for found in [backup(json!({}), "Keep"), backup(json!({label::PIN: "audit"}), "Expire")] {
             let bed = ArchiveTaskFixture::new(Some(&found));
             let error = bed.run(&brought).await.unwrap().error.unwrap();
-            assert!(error.message.contains("nothing asks") && bed.has_archive(), "{error:?}");
+            assert!(error.message.contains("no longer requested") && bed.has_archive(), "{error:?}");
         }
         // What is to stay was lost since the last listing: this may be the last.
         let bed = ArchiveTaskFixture::new(Some(&brought));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use kube::ResourceExt;
 use lifeboat_archives::archive::progress::{TaskProgress, TaskStage};
-use lifeboat_archives::catalog::Cataloger;
+use lifeboat_archives::catalog::LocationLister;
 use lifeboat_archives::location::probe::LocationProber;
 use lifeboat_archives::report::StatusReporter;
 use lifeboat_crds::location::LocationResult;
@@ -29,12 +29,12 @@ impl AssignableResource for EtcdBackupLocation {
 pub struct LocationWorker {
     reporter: StatusReporter,
     prober: LocationProber,
-    cataloger: Cataloger,
+    cataloger: LocationLister,
 }
 
 impl LocationWorker {
     /// Nothing is carried yet.
-    pub fn new(reporter: StatusReporter, prober: LocationProber, cataloger: Cataloger) -> Self {
+    pub fn new(reporter: StatusReporter, prober: LocationProber, cataloger: LocationLister) -> Self {
         Self { reporter, prober, cataloger }
     }
 
@@ -56,7 +56,7 @@ impl LocationWorker {
                         location = location.name_any(),
                         reason,
                         message,
-                        "the location cannot be used as it should be"
+                        "the probe or listing of the location found a problem"
                     );
                 }
                 probed

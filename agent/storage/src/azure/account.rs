@@ -11,9 +11,9 @@ use object_store::client::HttpRequest;
 
 use crate::address::{check_endpoint, check_prefix, connect_http};
 use crate::causes::describe_causes;
-use crate::cloud::{Authorize, CloudService, TokenCheck, TokenHttp, token_failure, token_retries};
+use crate::cloud::{CloudService, RequestAuthorizer, TokenCheck, TokenHttp, token_failure, token_retries};
 use crate::error::StoreError;
-use crate::http::Timeouts;
+use crate::http::StoreTimeouts;
 use crate::lock::ObjectLock;
 
 const KIND: &str = "azure";
@@ -41,7 +41,7 @@ pub struct AzureConfig {
     /// An immutability policy on some of what is written.
     pub object_lock: Option<ObjectLock>,
     /// Limits of single calls.
-    pub timeouts: Timeouts,
+    pub timeouts: StoreTimeouts,
 }
 
 /// Clouds of Microsoft, each with its own addresses.
@@ -183,9 +183,9 @@ impl AzureKeys {
             return Ok(keys);
         }
         Err(StoreError::CredentialsMissing {
-            words: "the Secret or file of keys has none of AZURE_STORAGE_KEY, AZURE_STORAGE_SAS_TOKEN, \
-                    AZURE_STORAGE_CONNECTION_STRING, AZURE_CLIENT_SECRET (with AZURE_TENANT_ID and AZURE_CLIENT_ID), \
-                    and AZURE_CLIENT_ID"
+            words: "the Secret or credentials file has none of AZURE_STORAGE_KEY, AZURE_STORAGE_SAS_TOKEN, \
+                 AZURE_STORAGE_CONNECTION_STRING, AZURE_CLIENT_SECRET (with AZURE_TENANT_ID and AZURE_CLIENT_ID), \
+                 and AZURE_CLIENT_ID"
                 .to_owned(),
         })
     }
@@ -219,7 +219,7 @@ impl AzureKeys {
         let value = value.trim();
         if value.chars().any(|c| c.is_whitespace() || c.is_control()) {
             let words =
-                format!("{own} in the Secret or file of keys contains white space or a line break; store it without");
+                format!("{own} in the Secret or credentials file contains white space or a line break: remove it");
             return Err(StoreError::InvalidConfiguration { words });
         }
         if !value.is_empty() && self.get(name).is_none() {
@@ -282,7 +282,7 @@ pub(super) fn connect(config: AzureConfig) -> Result<AzureAccount, StoreError> {
     let cloud = match (cloud, keys.get(AzureKeyName::Cloud)) {
         (Some(cloud), _) => cloud,
         (None, Some(name)) => AzureEnvironment::parse(name)
-            .ok_or_else(|| wrong(format!("AZURE_CLOUD_NAME {name:?} is none that is known: set spec.azure.cloud")))?,
+            .ok_or_else(|| wrong(format!("AZURE_CLOUD_NAME {name:?} is not a known cloud: set spec.azure.cloud")))?,
         (None, None) => AzureEnvironment::Public,
     };
     let endpoint = endpoint.or_else(|| of_connection_string(&keys, "BlobEndpoint").map(str::to_owned));
@@ -293,7 +293,9 @@ pub(super) fn connect(config: AzureConfig) -> Result<AzureAccount, StoreError> {
         .ok_or_else(|| wrong("no storage account: set spec.azure.account".to_owned()))?;
     let is_account = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
     if !(3..=24).contains(&account.len()) || !account.chars().all(is_account) {
-        let words = format!("spec.azure.account: {account:?} is no storage account (3 to 24 small letters and digits)");
+        let words = format!(
+            "spec.azure.account: {account:?} is not a storage account name (3 to 24 lower-case letters and digits)"
+        );
         return Err(wrong(words));
     }
     let endpoint = endpoint.unwrap_or_else(|| {
@@ -309,8 +311,8 @@ pub(super) fn connect(config: AzureConfig) -> Result<AzureAccount, StoreError> {
     let environment = |name: &str| std::env::var(name).ok();
     let provider = open(&keys, (&account, &container, cloud), token_http, environment)?;
     if !is_encrypted && provider.is_by_token {
-        let words = "spec.azure.endpoint is http://, where tokens could be read on the way: use https://, or an \
-                     account key in spec.azure.credentialsSecretRef";
+        let words = "spec.azure.endpoint is http://, which would send tokens unencrypted: use https://, or an \
+             account key in spec.azure.credentialsSecretRef";
         return Err(wrong(words.to_owned()));
     }
     let (provider, has_keys) = (provider.credentials, !keys.is_empty());
@@ -325,8 +327,8 @@ fn check_container(container: &str) -> Result<(), StoreError> {
         return Ok(());
     }
     let words = format!(
-        "spec.azure.container: {container:?} is no container's name (3 to 63 small letters, digits and hyphens, no \
-         slash)"
+        "spec.azure.container: {container:?} is not a container name (3 to 63 lower-case letters, digits and \
+         hyphens, no slash)"
     );
     Err(wrong(words))
 }
@@ -396,7 +398,7 @@ fn open(
         (builder, true)
     };
     let built = builder.build().map_err(|error| {
-        wrong(format!("the keys in the Secret or file of keys cannot be used: {}", describe_causes(&error)))
+        wrong(format!("the keys in the Secret or credentials file cannot be used: {}", describe_causes(&error)))
     })?;
     Ok(AzureCredentialSource { credentials: built.credentials().clone(), is_by_token })
 }
@@ -417,10 +419,10 @@ impl fmt::Debug for AzureIdentity {
 }
 
 #[async_trait]
-impl Authorize for AzureIdentity {
+impl RequestAuthorizer for AzureIdentity {
     async fn authorize(&self, request: &mut HttpRequest) -> Result<(), StoreError> {
         let check = if self.has_keys {
-            TokenCheck::Keys("the keys in the Secret or file of keys")
+            TokenCheck::Keys("the keys in the Secret or credentials file")
         } else {
             TokenCheck::NoKeys("spec.azure.credentialsSecretRef, or that this machine or pod has an identity")
         };

@@ -72,7 +72,7 @@ fn refuse(account: &AzureAccount, answer: AzureRefusal<'_>, key: Option<&ObjectK
     match (code, status) {
         ("ContainerNotFound", _) => StoreError::InvalidConfiguration {
             words: format!(
-                "container {:?} does not exist at {endpoint} ({}): make it, or correct spec.azure.container",
+                "container {:?} does not exist at {endpoint} ({}): create it, or correct spec.azure.container",
                 account.container,
                 shorten(code)
             ),
@@ -82,14 +82,14 @@ fn refuse(account: &AzureAccount, answer: AzureRefusal<'_>, key: Option<&ObjectK
             account.service.unavailable(format!("{words}; set the clocks of the masters (NTP)"))
         }
         ("AuthenticationFailed" | "InvalidAuthenticationInfo" | "NoAuthenticationInformation", _) => {
-            denied("the keys in the Secret or file of keys, and that a SAS token has not expired")
+            denied("the keys in the Secret or credentials file, and that a SAS token has not expired")
         }
         ("KeyBasedAuthenticationNotPermitted", _) => {
             denied("that the account allows access by key, or use a service principal or an identity")
         }
         ("AuthorizationPermissionMismatch" | "InsufficientAccountPermissions", _) => denied(
-            "that this identity has the role Storage Blob Data Contributor, or the SAS token the rights racwdl; with \
-             spec.azure.objectLock it takes Storage Blob Data Owner, or racwdli",
+            "that this identity has the role Storage Blob Data Contributor, or the SAS token the permissions racwdl; \
+             spec.azure.objectLock needs Storage Blob Data Owner, or racwdli",
         ),
         // A lock that the container does not know.
         (code, _) if code.contains("Immutab") => {
@@ -110,7 +110,7 @@ fn refuse(account: &AzureAccount, answer: AzureRefusal<'_>, key: Option<&ObjectK
             account.service.unavailable(words)
         }
         (_, _) if is_html => misfit("this is a web page, not an answer of Azure Blob: check spec.azure.endpoint"),
-        (_, 401 | 403) => denied("the rights of these keys or this identity on the container"),
+        (_, 401 | 403) => denied("the permissions of these keys or this identity on the container"),
         (_, _) => misfit("check spec.azure"),
     }
 }

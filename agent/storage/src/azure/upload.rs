@@ -17,7 +17,7 @@ use crate::error::StoreError;
 use crate::key::ObjectKey;
 use crate::object::ObjectMeta;
 use crate::store::ObjectStore as _;
-use crate::upload::{Part, PartReceipt, PendingUpload, Upload, WholeObject, plan_whole};
+use crate::upload::{ObjectUpload, Part, PartReceipt, PendingUpload, WholeObject, plan_whole};
 
 #[derive(Debug)]
 pub(super) struct AzureUpload {
@@ -86,17 +86,17 @@ impl AzureUpload {
             .map_err(|error| service.unavailable(format!("a list of blocks cannot be read: {error}")))?;
         let there = list.committed_blocks.blocks.iter().map(|block| (block.name.as_str(), block.size));
         if !there.eq(whole.parts.iter().map(|part| (part.etag.as_str(), part.size))) {
-            return Err(service.corrupt(key, "it was made of other blocks than were sent".to_owned()));
+            return Err(service.corrupt(key, "it consists of other blocks than were uploaded".to_owned()));
         }
         if self.is_unproven.load(Ordering::Relaxed) && read_crc32(&self.store, key).await? != whole.crc32 {
-            return Err(service.corrupt(key, "its bytes are others than were sent".to_owned()));
+            return Err(service.corrupt(key, "its content differs from what was uploaded".to_owned()));
         }
         Ok(meta)
     }
 }
 
 #[async_trait]
-impl Upload for AzureUpload {
+impl ObjectUpload for AzureUpload {
     fn pending(&self) -> PendingUpload {
         self.pending.clone()
     }

@@ -17,7 +17,7 @@ use super::{DirectoryRoot, RESERVED_SEGMENT, modified_at, read_meta, run_blockin
 use crate::error::StoreError;
 use crate::key::{MAX_KEY_BYTES, ObjectKey};
 use crate::object::ObjectMeta;
-use crate::upload::{Part, PartReceipt, PendingUpload, Upload, WholeObject, plan_whole};
+use crate::upload::{ObjectUpload, Part, PartReceipt, PendingUpload, WholeObject, plan_whole};
 
 const KEY_FILE: &str = "key";
 pub(super) const DATA_FILE: &str = "data";
@@ -48,7 +48,7 @@ impl DirectoryUpload {
 }
 
 #[async_trait]
-impl Upload for DirectoryUpload {
+impl ObjectUpload for DirectoryUpload {
     fn pending(&self) -> PendingUpload {
         self.pending.clone()
     }

@@ -23,14 +23,14 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
 use crate::causes::{describe_causes, shorten};
-use crate::cloud::{Authorize, TokenCheck, TokenHttp, encode, token_failure, token_retries};
+use crate::cloud::{RequestAuthorizer, TokenCheck, TokenHttp, encode, token_failure, token_retries};
 use crate::error::StoreError;
 
 /// A token is renewed when it is good for less than this.
 const RENEWED_BEFORE: Duration = Duration::from_secs(300);
 const SCOPE: &str = "https://www.googleapis.com/auth/cloud-platform";
 const LARGEST_TOKEN: usize = 1 << 20;
-const CHECK: &str = "the JSON in the Secret or file of keys";
+const CHECK: &str = "the JSON in the Secret or credentials file";
 const CHECK_MACHINE: &str =
     "spec.gcs.credentialsSecretRef, or that this machine has a service account with the scope cloud-platform";
 
@@ -75,7 +75,7 @@ impl GcsKey {
     /// It is none.
     pub fn parse(text: &str) -> Result<Self, StoreError> {
         let text = as_given_out(text.trim().trim_start_matches('\u{feff}'));
-        let document: CredentialDocument = serde_json::from_str(&text).map_err(|_| missing("the file of keys"))?;
+        let document: CredentialDocument = serde_json::from_str(&text).map_err(|_| missing("the credentials file"))?;
         match document.type_.as_str() {
             "service_account" | "external_account" => Ok(Self(text.into_owned())),
             other => Err(StoreError::NotSupported {
@@ -165,7 +165,7 @@ impl fmt::Debug for GcsIdentity {
 }
 
 #[async_trait]
-impl Authorize for GcsIdentity {
+impl RequestAuthorizer for GcsIdentity {
     async fn authorize(&self, request: &mut HttpRequest) -> Result<(), StoreError> {
         let token = match &self.tokens {
             TokenSource::None => return Ok(()),
@@ -281,7 +281,7 @@ impl WorkloadFederation {
         let account: ExternalAccount = serde_json::from_str(key.as_json())
             .map_err(|error| wrong(format!("the JSON of the workload identity federation cannot be used: {error}")))?;
         if account.credential_source.file.is_none() && account.credential_source.url.is_none() {
-            let what = "workload identity federation by anything but a file or a URL (credential_source)".to_owned();
+            let what = "workload identity federation with a credential_source other than a file or a URL".to_owned();
             return Err(StoreError::NotSupported { what });
         }
         Ok(Self { account, http, current: Mutex::new(None) })
@@ -428,7 +428,7 @@ mod tests {
             (given_out.replace("\\n", "\n"), "with real line breaks"),
             (given_out.replace("\\n", "\r\n    "), "indented, from Windows"),
             (given_out.replace("\\n", "\\\\n"), "escaped twice"),
-            (format!("{start}\n{end}\n"), "in base64"),
+            (format!("{start}\n{end}\n"), "base64-encoded"),
         ] {
             let key = GcsKey::read([("key.json", pasted.as_str())]).unwrap();
             let document: serde_json::Value = serde_json::from_str(key.as_json()).unwrap();

@@ -86,11 +86,11 @@ fn refuse(bucket: &GcsBucket, answer: GcsRefusal<'_>, key: Option<&ObjectKey>) -
         }
         (_, 404) => StoreError::InvalidConfiguration {
             words: format!(
-                "bucket {:?} does not exist at {endpoint} ({words}): make it, or correct spec.gcs.bucket",
+                "bucket {:?} does not exist at {endpoint} ({words}): create it, or correct spec.gcs.bucket",
                 bucket.name
             ),
         },
-        (_, 401) => denied("the JSON in the Secret or file of keys"),
+        (_, 401) => denied("the JSON in the Secret or credentials file"),
         (_, 403) => denied(
             "that this service account has the role Storage Object User on the bucket, and with spec.gcs.objectLock \
              Storage Legacy Bucket Writer as well",

@@ -15,7 +15,7 @@ use crate::error::StoreError;
 use crate::key::{ObjectKey, RESERVED_SEGMENT};
 use crate::object::ObjectMeta;
 use crate::store::PutMode;
-use crate::upload::{Part, PartReceipt, PendingUpload, Upload, plan_whole};
+use crate::upload::{ObjectUpload, Part, PartReceipt, PendingUpload, plan_whole};
 
 /// Most objects that one call composes.
 const MOST_COMPOSED: usize = 32;
@@ -171,7 +171,7 @@ impl GcsUpload {
 }
 
 #[async_trait]
-impl Upload for GcsUpload {
+impl ObjectUpload for GcsUpload {
     fn pending(&self) -> PendingUpload {
         self.pending.clone()
     }
@@ -204,7 +204,7 @@ impl Upload for GcsUpload {
         };
         if !whole.is_whole_in(&there) {
             let words = format!(
-                "the store has {} bytes with CRC32C {}, sent were {} with {}",
+                "the store has {} bytes with CRC32C {}, but {} bytes with {} were sent",
                 there.size,
                 there.crc32c,
                 whole.size,
@@ -213,7 +213,7 @@ impl Upload for GcsUpload {
             return Err(service.corrupt(key, words));
         }
         if let Err(error) = remove_parts(&self.store, &self.pending).await {
-            tracing::debug!(%error, "parts of an upload stay until the next clearing");
+            tracing::debug!(%error, "the parts of an upload could not be removed; the next cleanup removes them");
         }
         Ok(there.meta())
     }

@@ -8,7 +8,7 @@ use aws_sdk_s3::config::http::HttpResponse;
 use aws_sdk_s3::config::{Builder, RequestChecksumCalculation, ResponseChecksumValidation};
 use aws_sdk_s3::error::{ProvideErrorMetadata, SdkError};
 
-use super::client::Checksums;
+use super::client::S3ChecksumMode;
 
 /// `when_required` for stores that refuse checksums with what is written, by the name that all SDKs of AWS read.
 pub(super) const CALCULATION: &str = "AWS_REQUEST_CHECKSUM_CALCULATION";
@@ -111,10 +111,15 @@ struct KnownCallOptions {
 
 impl LearnedCallOptions {
     /// What is known before anything was asked.
-    pub(super) fn begin(is_path_style: bool, signs_bodies: bool, endpoint: Option<&str>, checksums: Checksums) -> Self {
+    pub(super) fn begin(
+        is_path_style: bool,
+        signs_bodies: bool,
+        endpoint: Option<&str>,
+        checksums: S3ChecksumMode,
+    ) -> Self {
         let wants = |variable: &str| {
             let asked = std::env::var(variable).is_ok_and(|value| value.eq_ignore_ascii_case("when_required"));
-            checksums == Checksums::WhenSupported && !asked
+            checksums == S3ChecksumMode::WhenSupported && !asked
         };
         let (proves_writes, proves_reads) = (wants(CALCULATION), wants(VALIDATION));
         let manner = CallOptions { proves_writes, proves_reads, signs_bodies, is_path_style };
@@ -154,7 +159,7 @@ impl LearnedCallOptions {
                 // Where nothing answered, whatever came to the other question says more.
                 return if answer_of(refusal).is_none() { next } else { outcome };
             }
-            tracing::info!(?complaint, "the store wants to be spoken to in another manner, and is");
+            tracing::info!(?complaint, "the store rejected the request's options; retrying with others");
             (manner, outcome) = (other, next);
             is_address_known |= matches!(complaint, RefusalCause::Address | RefusalCause::Path);
             self.keep(manner, is_address_known);
@@ -234,7 +239,7 @@ mod tests {
 
     /// How a store that answers so is spoken to in the end, whether it answers then, and how often it was asked.
     async fn settle(store: impl Fn(CallOptions) -> Answer) -> (CallOptions, bool, u32) {
-        settle_from(LearnedCallOptions::begin(true, false, None, Checksums::WhenSupported), store).await
+        settle_from(LearnedCallOptions::begin(true, false, None, S3ChecksumMode::WhenSupported), store).await
     }
 
     async fn settle_from(
@@ -269,7 +274,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_store_that_wants_the_bucket_in_the_hosts_name_gets_it_there() {
-        let first = LearnedCallOptions::begin(true, false, None, Checksums::WhenSupported).current();
+        let first = LearnedCallOptions::begin(true, false, None, S3ChecksumMode::WhenSupported).current();
         for code in WANT_BUCKET_IN_HOST {
             let asked = settle(|manner| if manner.is_path_style { refuse(403, code) } else { Ok(()) });
             assert_eq!(asked.await, (CallOptions { is_path_style: false, ..first }, true, 2), "{code}");
@@ -280,7 +285,8 @@ mod tests {
     /// As nip.io and dnsmasq lead every name to MinIO, which then lists its buckets, or to the page of an ingress.
     #[tokio::test]
     async fn a_page_under_the_buckets_name_is_no_answer_of_the_bucket() {
-        let begin = || LearnedCallOptions::begin(false, false, Some("http://s3.example"), Checksums::WhenSupported);
+        let begin =
+            || LearnedCallOptions::begin(false, false, Some("http://s3.example"), S3ChecksumMode::WhenSupported);
         let first = begin().current();
         for status in [200, 403, 404, 503] {
             let wants_path = |manner: CallOptions| if manner.is_path_style { Ok(()) } else { refuse(status, "") };
@@ -292,7 +298,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_refusal_that_another_manner_does_not_mend_changes_nothing() {
-        let first = LearnedCallOptions::begin(true, false, None, Checksums::WhenSupported).current();
+        let first = LearnedCallOptions::begin(true, false, None, S3ChecksumMode::WhenSupported).current();
         for (status, code, asked) in [
             (403, "SignatureDoesNotMatch", 2),
             (400, "XAmzContentSHA256Mismatch", 2),

@@ -20,7 +20,7 @@ use super::features::{NoteFeatures, ObservedFeatures};
 use super::http::for_sdk;
 use crate::address::{check_endpoint, check_prefix, connect_http};
 use crate::error::StoreError;
-use crate::http::Timeouts;
+use crate::http::StoreTimeouts;
 use crate::key::ObjectKey;
 use crate::lock::{ObjectLock, ObjectLockMode, ObjectLockUntil};
 
@@ -60,7 +60,7 @@ pub struct S3Config {
     /// PEM certificates trusted besides the system's.
     pub ca_bundle_pem: Option<Vec<u8>>,
     /// Default: the SDK's chain (instance role, web identity, …).
-    pub credentials: Option<Credentials>,
+    pub credentials: Option<S3Credentials>,
     /// Not supported; refused when set.
     pub insecure_skip_tls_verify: bool,
     /// How the store encrypts at rest.
@@ -70,9 +70,9 @@ pub struct S3Config {
     /// Object lock on some of what is written.
     pub object_lock: Option<ObjectLock>,
     /// Whether to begin with checksum headers; a store that refuses them is spoken to without.
-    pub checksums: Checksums,
+    pub checksums: S3ChecksumMode,
     /// Limits of single calls.
-    pub timeouts: Timeouts,
+    pub timeouts: StoreTimeouts,
 }
 
 /// The lock of one object, as the SDK has it.
@@ -83,7 +83,7 @@ pub(super) struct SdkLock {
 
 /// Keys of an account.
 #[derive(Clone)]
-pub struct Credentials {
+pub struct S3Credentials {
     /// `AWS_ACCESS_KEY_ID`.
     pub access_key_id: String,
     /// `AWS_SECRET_ACCESS_KEY`.
@@ -92,7 +92,7 @@ pub struct Credentials {
     pub session_token: Option<String>,
 }
 
-impl fmt::Debug for Credentials {
+impl fmt::Debug for S3Credentials {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Credentials(redacted)")
     }
@@ -133,7 +133,7 @@ impl ServerSideEncryption {
 /// Whether CRC32 checksums go along with what is written, for the store to verify. What goes without is read back
 /// whole.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Checksums {
+pub enum S3ChecksumMode {
     /// Send them and have them checked on reads.
     #[default]
     WhenSupported,
@@ -154,7 +154,7 @@ pub(super) struct S3Client {
     pub(super) manners: LearnedCallOptions,
     pub(super) features: Arc<ObservedFeatures>,
     pub(super) told: StoreDescription,
-    pub(super) timeouts: Timeouts,
+    pub(super) timeouts: StoreTimeouts,
 }
 
 impl S3Client {
@@ -307,7 +307,7 @@ async fn search_chain(
     }
     let found = loader.load().await;
     let region = found.region().map(ToString::to_string).ok_or_else(|| StoreError::InvalidConfiguration {
-        words: "no region: set spec.s3.region (none is configured on this node)".to_owned(),
+        words: "no region: set spec.s3.region (none is configured on this machine)".to_owned(),
     })?;
     let provider = found.credentials_provider().ok_or_else(|| StoreError::CredentialsMissing {
         words: "set spec.s3.credentialsSecretRef, or give the agent's pod a role".to_owned(),
@@ -315,13 +315,13 @@ async fn search_chain(
     Ok((provider, region))
 }
 
-fn check_credentials(credentials: Credentials) -> Result<SharedCredentialsProvider, StoreError> {
-    let Credentials { access_key_id, secret_access_key, session_token } = credentials;
+fn check_credentials(credentials: S3Credentials) -> Result<SharedCredentialsProvider, StoreError> {
+    let S3Credentials { access_key_id, secret_access_key, session_token } = credentials;
     let keys = [("AWS_ACCESS_KEY_ID", &access_key_id), ("AWS_SECRET_ACCESS_KEY", &secret_access_key)];
     for (name, value) in keys {
         if value.is_empty() {
             return Err(StoreError::CredentialsMissing {
-                words: format!("{name} is empty in the Secret or file of keys"),
+                words: format!("{name} is empty in the Secret or credentials file"),
             });
         }
     }
@@ -330,7 +330,7 @@ fn check_credentials(credentials: Credentials) -> Result<SharedCredentialsProvid
         // The usual slip: `echo key | base64`. In a header it would fail with worse words.
         if value.chars().any(|c| c.is_whitespace() || c.is_control()) {
             let words =
-                format!("{name} in the Secret or file of keys contains white space or a line break; store it without");
+                format!("{name} in the Secret or credentials file contains white space or a line break: remove it");
             return Err(StoreError::InvalidConfiguration { words });
         }
     }
@@ -344,7 +344,8 @@ fn check_bucket(bucket: &str) -> Result<(), StoreError> {
     if (3..=255).contains(&bucket.len()) && bucket.chars().all(is_plain) {
         return Ok(());
     }
-    let words = format!("spec.s3.bucket: {bucket:?} is no bucket name (letters, digits, dots and hyphens, no slash)");
+    let words =
+        format!("spec.s3.bucket: {bucket:?} is not a bucket name (letters, digits, dots and hyphens, no slash)");
     Err(StoreError::InvalidConfiguration { words })
 }
 
@@ -357,7 +358,7 @@ mod tests {
         S3Config {
             bucket: "backups".into(),
             endpoint: Some("https://s3.example:9000".into()),
-            credentials: Some(Credentials {
+            credentials: Some(S3Credentials {
                 access_key_id: "id".into(),
                 secret_access_key: "hush".into(),
                 session_token: Some("hush-as-well".into()),

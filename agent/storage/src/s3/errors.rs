@@ -20,7 +20,7 @@ use crate::key::ObjectKey;
 
 /// Said of a store that is full.
 const KEEPS_VERSIONS: &str =
-    "; the bucket keeps versions, so deletions make no room until a rule of it removes old ones";
+    "; the bucket keeps versions, so deletions free no space until a lifecycle rule removes the old ones";
 
 /// What messages need to know of the store.
 #[derive(Debug, Clone)]
@@ -148,14 +148,16 @@ impl StoreDescription {
 
             // versitygw answers an unknown key id with 404 and this code of its own.
             ("InvalidAccessKeyId" | "InvalidClientTokenId" | "XAdminUserNotFound", _, _) => {
-                denied("AWS_ACCESS_KEY_ID in the Secret or file of keys, and that spec.s3.endpoint is the right store")
+                denied(
+"AWS_ACCESS_KEY_ID in the Secret or credentials file, and that spec.s3.endpoint is the right \
+                     store")
             }
             ("SignatureDoesNotMatch", _, _) => {
-                denied("AWS_SECRET_ACCESS_KEY in the Secret or file of keys, spec.s3.region, and that no proxy \
-                        rewrites requests")
+                denied("AWS_SECRET_ACCESS_KEY in the Secret or credentials file, spec.s3.region, and that no proxy \
+                     rewrites requests")
             }
             ("ExpiredToken" | "InvalidToken" | "TokenRefreshRequired", _, _) => {
-                denied("AWS_SESSION_TOKEN in the Secret or file of keys")
+                denied("AWS_SESSION_TOKEN in the Secret or credentials file")
             }
             (
                 "PermanentRedirect" | "AuthorizationHeaderMalformed" | "IllegalLocationConstraintException"
@@ -164,7 +166,7 @@ impl StoreDescription {
                 _,
             ) => elsewhere(),
             (code, _, _) if WANT_BUCKET_IN_HOST.contains(&code) => {
-                misfit("the store wants the bucket in the host's name: remove spec.s3.forcePathStyle")
+                misfit("the store expects the bucket in the host name: remove spec.s3.forcePathStyle")
             }
             (code, _, _) if code.starts_with("KMS.") => {
                 denied("spec.s3.serverSideEncryption.kmsKeyId and the key's policy")
@@ -189,8 +191,9 @@ impl StoreDescription {
                 full()
             }
             ("EntityTooLarge" | "MaxMessageLengthExceeded", _, _) | (_, 413, _) => {
-                let limit = format!("the store's, or that of a proxy before it such as nginx's client_max_body_size \
-                                     ({words})");
+                let limit = format!(
+                    "set by the store, or by a proxy in front of it, such as nginx's client_max_body_size ({words})"
+                );
                 StoreError::TooLarge { what: about(key), limit }
             }
             ("NotImplemented" | "MethodNotAllowed", _, _) | (_, 501, _) => {
@@ -230,8 +233,8 @@ impl StoreDescription {
             ),
             (_, 200..=299, _) => self.unavailable(format!("the answer could not be read ({words})")),
             (_, 404, _) => misfit(
-                "this is no answer of an S3 store: check that spec.s3.endpoint is its address alone, without the \
-                 bucket, and spec.s3.forcePathStyle",
+                "this is not an S3 answer: check that spec.s3.endpoint is only the store's address, without the \
+                 bucket, and check spec.s3.forcePathStyle",
             ),
             (_, _, _) => misfit("check spec.s3"),
         }
@@ -249,7 +252,9 @@ impl StoreDescription {
         if find::<hyper::Error>(error).is_some_and(hyper::Error::is_parse) {
             let (endpoint, words) = (&self.endpoint, describe_causes(error));
             return Some(
-                self.unavailable(format!("{endpoint} does not answer in HTTP ({words}): does it speak TLS, https://?")),
+                self.unavailable(format!(
+                    "{endpoint} does not answer in HTTP ({words}): if it uses TLS, write https://"
+                )),
             );
         }
         if self.endpoint.starts_with("http://") && is_cut_off(error) {

@@ -18,7 +18,7 @@ use crate::error::StoreError;
 use crate::key::ObjectKey;
 use crate::object::ObjectMeta;
 use crate::store::ObjectStore as _;
-use crate::upload::{Part, PartReceipt, PendingUpload, Upload, WholeObject, plan_whole};
+use crate::upload::{ObjectUpload, Part, PartReceipt, PendingUpload, WholeObject, plan_whole};
 
 #[derive(Debug)]
 pub(super) struct S3Upload {
@@ -58,7 +58,7 @@ impl S3Upload {
                 (error, _) => error,
             })?;
         let Some(upload_id) = answer.upload_id().map(str::to_owned) else {
-            return Err(client.told.unavailable("an upload was begun but not given a name".to_owned()));
+            return Err(client.told.unavailable("the store started an upload but returned no upload ID".to_owned()));
         };
         let pending = PendingUpload { key: key.clone(), upload_id, initiated: Some(Timestamp::now()) };
         Ok(Self { store, pending, is_unproven: AtomicBool::new(false) })
@@ -80,7 +80,7 @@ impl S3Upload {
         if read == whole.crc32 {
             return Ok(meta);
         }
-        Err(client.told.corrupt(key, format!("its bytes have CRC32 {read:08x}, sent were {:08x}", whole.crc32)))
+        Err(client.told.corrupt(key, format!("its bytes have CRC32 {read:08x}, but {:08x} was sent", whole.crc32)))
     }
 
     /// Locks what was made where the store has forgotten the lock that it took as the upload began, as Ceph did before
@@ -107,7 +107,7 @@ impl S3Upload {
 }
 
 #[async_trait]
-impl Upload for S3Upload {
+impl ObjectUpload for S3Upload {
     fn pending(&self) -> PendingUpload {
         self.pending.clone()
     }
@@ -154,7 +154,7 @@ impl Upload for S3Upload {
             None => self.is_unproven.store(true, Ordering::Relaxed),
         }
         let Some(etag) = answer.e_tag().map(str::to_owned) else {
-            return Err(client.told.unavailable(format!("part {number} was taken without a receipt (ETag)")));
+            return Err(client.told.unavailable(format!("part {number} was accepted without an ETag")));
         };
         Ok(PartReceipt { number, offset, size, crc32, etag })
     }

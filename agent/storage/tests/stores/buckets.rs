@@ -9,7 +9,7 @@ use bytes::Bytes;
 use futures::FutureExt as _;
 use lifeboat_ports::free_port;
 use lifeboat_storage::{
-    Credentials, ObjectKey, ObjectLock, ObjectLockMode, ObjectStore as _, Part, PutMode, RetryPolicy, S3Config,
+    ObjectKey, ObjectLock, ObjectLockMode, ObjectStore as _, Part, PutMode, RetryPolicy, S3Config, S3Credentials,
     S3Store, conformance, probe_racing_creates, retry,
 };
 use tokio_util::sync::CancellationToken;
@@ -91,7 +91,7 @@ fn config(server: &StoreServer, region: &str) -> S3Config {
         region: Some(region.into()),
         endpoint: Some(format!("http://127.0.0.1:{}", server.port)),
         force_path_style: true,
-        credentials: Some(Credentials {
+        credentials: Some(S3Credentials {
             access_key_id: KEY_ID.into(),
             secret_access_key: SECRET.into(),
             session_token: None,

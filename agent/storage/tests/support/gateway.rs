@@ -7,7 +7,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use lifeboat_ports::free_port;
-use lifeboat_storage::{Credentials, S3Config, S3Store};
+use lifeboat_storage::{S3Config, S3Credentials, S3Store};
 use tempfile::TempDir;
 
 pub const ACCESS_KEY: &str = "lifeboat-test";
@@ -170,8 +170,8 @@ impl Drop for S3Gateway {
 }
 
 /// The keys that it knows.
-pub fn credentials() -> Credentials {
-    Credentials { access_key_id: ACCESS_KEY.into(), secret_access_key: SECRET_KEY.into(), session_token: None }
+pub fn credentials() -> S3Credentials {
+    S3Credentials { access_key_id: ACCESS_KEY.into(), secret_access_key: SECRET_KEY.into(), session_token: None }
 }
 
 /// An authority and a certificate of its for 127.0.0.1, and for a name that no resolver knows.

@@ -1,7 +1,7 @@
 //! A good run: what its archive is, as people read it. Decides nothing about runs that go on.
 
 use jiff::SignedDuration;
-use lifeboat_crds::backup::{ArchiveFacts, Verification, VerificationLevel};
+use lifeboat_crds::backup::{ArchiveFacts, ArchiveVerification, VerificationLevel};
 use lifeboat_crds::{ConditionType, EtcdBackup, EtcdBackupStatus, Quantity, Reason, TaskError};
 
 use crate::conditions::{ConditionDraft, ReadyReason, ReadyState, human_duration};
@@ -63,7 +63,7 @@ pub(super) fn copy_facts(status: &mut EtcdBackupStatus, facts: ArchiveFacts) {
 }
 
 /// The archive in a sentence.
-pub(super) fn words(status: &EtcdBackupStatus) -> String {
+pub(super) fn describe(status: &EtcdBackupStatus) -> String {
     let size = status.size.as_ref().map(|size| format!(", {size}"));
     let revision = status.revision.map(|revision| format!(", revision {revision}"));
     let level = status.verification.as_ref().map(|proven| format!(", verified at level {}", proven.level.as_str()));
@@ -88,18 +88,18 @@ fn reason(backup: &EtcdBackup) -> ReadyReason {
 
 /// How a backup with an archive stands.
 pub(super) fn outcome(backup: &EtcdBackup, status: &EtcdBackupStatus) -> ReadyState {
-    ReadyState::current(reason(backup), words(status))
+    ReadyState::current(reason(backup), describe(status))
 }
 
 /// The conditions of a backup with an archive.
-pub(super) fn shown(backup: &EtcdBackup, status: &EtcdBackupStatus) -> Vec<ConditionDraft> {
+pub(super) fn conditions(backup: &EtcdBackup, status: &EtcdBackupStatus) -> Vec<ConditionDraft> {
     let mut shown = outcome(backup, status).shown();
-    shown.push(ConditionDraft::new(ConditionType::Complete, true, reason(backup).into(), words(status)));
+    shown.push(ConditionDraft::new(ConditionType::Complete, true, reason(backup).into(), describe(status)));
     shown.push(verified(backup.spec.verification, status.verification.as_ref()));
     shown
 }
 
-pub(super) fn verified(asked: VerificationLevel, proven: Option<&Verification>) -> ConditionDraft {
+pub(super) fn verified(asked: VerificationLevel, proven: Option<&ArchiveVerification>) -> ConditionDraft {
     let reached = proven.map(|proven| proven.level);
     let level = reached.map_or("none", VerificationLevel::as_str);
     if reached.is_some_and(|reached| reached >= asked) {

@@ -40,8 +40,8 @@ pub(super) fn attempt_state(status: &EtcdBackupStatus, unchanged_for: Duration) 
         })),
         Some(None) | None if unchanged_for >= SILENCE => {
             let words = format!(
-                "the agent on {} said nothing for {} s while it should have read etcd: is the node up, and does its \
-                 agent's pod run?",
+                "the agent on {} did not report for {} s during the backup: is that master up, and is its agent's \
+                 pod running?",
                 assignment.node_name,
                 SILENCE.as_secs()
             );

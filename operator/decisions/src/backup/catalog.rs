@@ -167,8 +167,8 @@ pub(super) fn archive_state_change(
     match sighting {
         ArchiveObservation::Missing if told != Some(Reason::ArchiveMissing) => {
             let words = format!(
-                "{place}, or the data that it names, is gone from location {}: put it back, and the next listing finds \
-                 it; or delete this record",
+                "{place}, or the data that it names, is gone from location {}: put it back, and the next listing \
+                 finds it; or delete this EtcdBackup",
                 backup.spec.location_ref.name
             );
             let event = EventDraft::new(EventReason::ArchiveMissing, words.clone());
@@ -177,9 +177,9 @@ pub(super) fn archive_state_change(
         }
         ArchiveObservation::Elsewhere(root) if told != Some(Reason::ArchiveMissing) => {
             let words = format!(
-                "location {} leads elsewhere now, to {root}; this archive is {place}, and was not touched: set the \
-                 location back, and the next listing finds it; or make another location that leads there, and delete \
-                 this record",
+                "location {} leads elsewhere now, to {root}; this archive is at {place}, and was not touched. Change \
+                 the location back, and the next listing finds it; or create another location that leads there, and \
+                 delete this EtcdBackup",
                 backup.spec.location_ref.name
             );
             let event = EventDraft::new(EventReason::ArchiveMissing, words.clone());

@@ -35,7 +35,7 @@ pub(super) fn decide_finished(observed: &ObservedBackup, now: Timestamp) -> Back
     care.take_answer();
     care.apply_listing();
     care.drop_void_expiry();
-    let look_again = match care.errand() {
+    let look_again = match care.next_task() {
         Some(errand) => care.see_to(errand),
         None => care.next_verification(),
     };
@@ -192,7 +192,7 @@ impl<'o> FinishedBackupEvaluation<'o> {
         use ConditionType::{Complete, Failed, Ready, Stalled};
         let base = match &self.status.failure {
             Some(failure) if is_true(&self.status.conditions, Failed) => failure.message.clone(),
-            Some(_) | None => archive::words(&self.status),
+            Some(_) | None => archive::describe(&self.status),
         };
         let notes = self.notes.iter().map(|note| note.words.as_str());
         let words = std::iter::once(base.as_str()).chain(notes).collect::<Vec<_>>().join("; ");

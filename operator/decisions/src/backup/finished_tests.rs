@@ -22,7 +22,7 @@ fn finished(more: Value) -> ObservedBackup {
     merge(&mut object, more);
     let mut backup = backup(object);
     let mut status = backup.status.clone().unwrap();
-    status.conditions = merge_conditions(&[], &archive::shown(&backup, &status), 1, at(0));
+    status.conditions = merge_conditions(&[], &archive::conditions(&backup, &status), 1, at(0));
     backup.status = Some(status);
     ObservedBackup {
         backup,
@@ -347,7 +347,7 @@ fn a_deletion_that_nothing_asked_for_in_that_moment_is_asked_for_again_at_once()
     let mut observed = finished(json!({}));
     expire(&mut observed);
     assert_eq!(step(&mut observed, 10).1, Some((Task::Delete, 2)));
-    answer(&mut observed, error("Cancelled", "nothing asks for the deletion of this archive any more"));
+    answer(&mut observed, error("Cancelled", "the deletion of this archive is no longer requested"));
     assert_eq!(step(&mut observed, 20).1, None);
     assert_eq!(step(&mut observed, 41).1, Some((Task::Delete, 3)));
 }

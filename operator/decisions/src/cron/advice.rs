@@ -32,7 +32,7 @@ const ABBREVIATIONS: [(&str, &str); 18] = [
 ];
 
 /// `@every` by the clock, where it divides hour, day or week evenly.
-pub(super) fn every(span: &str) -> String {
+pub(super) fn for_every(span: &str) -> String {
     by_the_clock(span).unwrap_or_else(|| EXAMPLE.to_owned())
 }
 
@@ -106,7 +106,7 @@ fn time_of_day(text: &str) -> Option<String> {
 }
 
 /// What is wrong with a field, where more can be said than that it is.
-pub(super) fn field(index: usize, token: &str) -> Option<String> {
+pub(super) fn for_field(index: usize, token: &str) -> Option<String> {
     let name = token.split(|c: char| !c.is_ascii_alphabetic()).find(|run| !run.is_empty());
     let other = name.and_then(fields::field_of_name).filter(|other| *other != index);
     if token.contains(['"', '\'']) {
@@ -139,7 +139,7 @@ fn range(index: usize, token: &str) -> Option<String> {
 }
 
 /// A zone of which the name's end was written, or which was written as a distance from UTC; else examples.
-pub(super) fn zone(written: &str) -> String {
+pub(super) fn for_zone(written: &str) -> String {
     let wanted = written.trim().replace(' ', "_");
     let is_it = |name: &str| {
         let end = name.rsplit('/').next().unwrap_or(name);
@@ -153,7 +153,7 @@ pub(super) fn zone(written: &str) -> String {
     let hours = distance.strip_suffix(":00").unwrap_or(distance).parse::<i8>().ok();
     match hours.filter(|hours| (-12..=14).contains(hours) && *hours != 0) {
         // The sign is the other way round there.
-        Some(hours) => format!("Etc/GMT{:+} for {hours:+} hours all year, or that of a city", -hours),
+        Some(hours) => format!("Etc/GMT{:+} for {hours:+} hours all year, or the zone of a city", -hours),
         None => jiff::tz::db()
             .available()
             .map(|name| name.as_str().to_owned())

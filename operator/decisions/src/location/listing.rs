@@ -79,8 +79,8 @@ fn note_of(report: &CatalogReport) -> Option<String> {
     });
     let lost = (report.has_more && !report.missing.is_empty()).then(|| {
         format!(
-            "{} backups and more have no archive here any more; some are marked every minute: was the bucket \
-             emptied, or is another prefix set?",
+            "at least {} backups have no archive here any more; more are marked as missing every minute: was the \
+             bucket emptied, or was the prefix changed?",
             report.missing.len()
         )
     });
@@ -94,7 +94,7 @@ fn orphan_words(report: &CatalogReport) -> String {
 }
 
 /// What the last listing left to say, for the message of Ready.
-pub(super) fn words(pass: Option<&CatalogPass>) -> Option<String> {
+pub(super) fn describe(pass: Option<&CatalogPass>) -> Option<String> {
     let CatalogPass { pass_id: _, time: _, full_pass_time: _, note, orphans: _, error } = pass?;
     match error {
         Some(error) => Some(format!("its archives could not be listed: {}", error.message)),
@@ -109,8 +109,8 @@ pub(super) fn former_schedules_note(former: &BTreeMap<String, usize>) -> Option<
     let names: Vec<&str> = former.keys().take(NAMED_SCHEDULES).map(String::as_str).collect();
     let more = if former.len() > NAMED_SCHEDULES { " and others" } else { "" };
     Some(format!(
-        "archives of schedules that are no more: {number} ({}{more}), which stay until somebody deletes them: on a \
-         master, `lifeboat backup retention --schedule {first} --keep-last 7 --location FILE` shows what would go",
+        "archives of deleted schedules: {number} ({}{more}). They stay until somebody deletes them: on a master, \
+         `lifeboat backup retention --schedule {first} --keep-last 7 --location FILE` shows what would be deleted",
         names.join(", ")
     ))
 }
@@ -122,7 +122,7 @@ pub(super) fn imports_event(before: &EtcdBackupLocationStatus) -> Option<EventDr
     let is_news = before.catalog.as_ref().is_none_or(|pass| pass.pass_id != report.pass_id);
     is_news.then(|| {
         let note =
-            format!("{} archives without an EtcdBackup were found in the location and have one now", report.imported);
+            format!("{} archives without an EtcdBackup were found in the location and imported", report.imported);
         EventDraft::new(EventReason::BackupImported, note)
     })
 }

@@ -53,12 +53,12 @@ impl LocationHealth {
     }
 
     /// No agent says anything.
-    pub(super) fn unheard(message: String) -> Self {
+    pub(super) fn without_answer(message: String) -> Self {
         Self::Unknown { reason: Reason::AgentUnavailable, message }
     }
 
     fn pending() -> Self {
-        Self::Unknown { reason: Reason::Pending, message: "the location is being tried out".to_owned() }
+        Self::Unknown { reason: Reason::Pending, message: "the location is being probed".to_owned() }
     }
 
     fn of_answer(answer: &LocationResult, is_read_only: bool, take_over: bool) -> Self {
@@ -112,7 +112,8 @@ impl LocationHealth {
             Self::Good { is_read_only, take_over } => {
                 let words =
                     if *is_read_only { "the location can be read" } else { "the location can be read and written" };
-                let words = std::iter::once(words.to_owned()).chain(notes.iter().cloned()).chain(listing::words(pass));
+                let words =
+                    std::iter::once(words.to_owned()).chain(notes.iter().cloned()).chain(listing::describe(pass));
                 let words = words.collect::<Vec<_>>().join("; ");
                 let more = if *take_over { REMOVE_TAKE_OVER } else { "" };
                 let mut shown = ReadyState::current(ReadyReason::Accepted, format!("{words}{more}")).shown();

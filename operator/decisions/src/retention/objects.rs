@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
-use lifeboat_crds::backup::{Expiry, ExpiryDecision, VerificationLevel};
+use lifeboat_crds::backup::{ArchiveExpiry, ExpiryDecision, VerificationLevel};
 use lifeboat_crds::condition::find;
 use lifeboat_crds::identifier::pass_time;
 use lifeboat_crds::location::AccessMode;
@@ -30,7 +30,7 @@ const LATEST_PROBE: SignedDuration = SignedDuration::from_hours(1);
 /// For so long after a restore its source stays: whether it was the right one shows in use.
 const SOURCE_KEPT: SignedDuration = SignedDuration::from_hours(7 * 24);
 /// Reason beside the others where the store refuses to delete.
-const HELD: &str = "held by the store against deletion; tried again once a day";
+const HELD: &str = "locked by the store against deletion; tried again once a day";
 /// Archives that are let go at once; the next follow as these are gone.
 const MOST_GOING: usize = 16;
 /// Backups written at once; the next look follows soon.
@@ -83,7 +83,7 @@ pub fn last_restore<'m>(restores: impl IntoIterator<Item = &'m LastRestore>) -> 
 
 /// Whether a decision rests on a listing of before the cluster was last restored, or of unknown time: what it let go
 /// may be what is needed now. With an equal time, in doubt, it is void.
-pub fn is_void(expiry: &Expiry, last_restore: Option<Timestamp>) -> bool {
+pub fn is_void(expiry: &ArchiveExpiry, last_restore: Option<Timestamp>) -> bool {
     last_restore.is_some_and(|restored| pass_time(&expiry.pass_id).is_none_or(|listed| listed <= restored))
 }
 
@@ -244,7 +244,7 @@ fn holding_of(
         Some(words) => ArchiveHealth::NotCounted(words.clone()),
         // Ranked first until then, it would push real ones out.
         None if slot > horizon(now) => {
-            ArchiveHealth::NotCounted("its run lies ahead by the operator's clock".to_owned())
+            ArchiveHealth::NotCounted("its scheduled time is in the future by the operator's clock".to_owned())
         }
         None => worth_of(backup),
     };
@@ -252,7 +252,7 @@ fn holding_of(
     let past = observed.restores.get(&id).filter(|past| now < after(past.time, SOURCE_KEPT));
     let planned = observed.planned.get(&(backup.spec.location_ref.name.clone(), id));
     let pin = pin_of(backup)
-        .or_else(|| planned.map(|restore| format!("restore {restore} plans with it")))
+        .or_else(|| planned.map(|restore| format!("the plan of restore {restore} uses it")))
         .or_else(|| past.map(|PastRestore { name, time: _ }| format!("restore {name} used it less than 7 days ago")));
     RetentionCandidate { name: name_of(backup), slot, worth, pin, hold: hold.clone() }
 }
@@ -299,7 +299,7 @@ fn slot_of_name(schedule: &str, name: &str) -> Option<Timestamp> {
 /// Good is what is Ready and proven: by content, or by what was asked for where that was less. A level above Content
 /// that could not be reached (compaction moved while members were compared) takes nothing from the archive.
 fn worth_of(backup: &EtcdBackup) -> ArchiveHealth {
-    let Some(status) = &backup.status else { return ArchiveHealth::NotCounted("nothing is known of it".to_owned()) };
+    let Some(status) = &backup.status else { return ArchiveHealth::NotCounted("it has no status yet".to_owned()) };
     if !is_true(&status.conditions, ConditionType::Ready) {
         let reason = find(&status.conditions, ConditionType::Ready).map_or("Unknown", |ready| ready.reason.as_str());
         return ArchiveHealth::NotCounted(reason.to_owned());
@@ -340,7 +340,7 @@ fn hold_of(name: &str, location: &LocationView, last_restore: Option<Timestamp>,
     let beat = status.and_then(|status| status.execution.as_ref()).map(|execution| execution.heartbeat_time.0);
     let is_of_this_hour = |time: Timestamp| now.duration_since(time).abs() <= LATEST_PROBE;
     if ![probed, beat].into_iter().all(|time| time.is_some_and(is_of_this_hour)) {
-        return Some(format!("the last probe of location {name} is not of this hour by the operator's clock"));
+        return Some(format!("the last probe of location {name} is more than an hour off the operator's clock"));
     }
     let listed = status.and_then(|status| status.catalog.as_ref()?.full_pass_time.as_ref()).map(|time| time.0);
     match (listed, last_restore) {
@@ -367,7 +367,7 @@ struct ExpiryContext<'a> {
 
 impl ExpiryContext<'_> {
     /// Whether a decision to let an archive go, made earlier, holds no more, though the reasons are the same.
-    fn is_outdated(&self, shown: &Expiry, pass_id: &str) -> bool {
+    fn is_outdated(&self, shown: &ArchiveExpiry, pass_id: &str) -> bool {
         let Self { policy_generation: _, last_restore, remaining, staying } = self;
         // An agent refuses what was let go before a restore; only another listing can make it good.
         (shown.pass_id != pass_id && is_void(shown, *last_restore))
@@ -382,9 +382,10 @@ fn expiry_of(
     verdict: &RetentionDecision,
     pass_id: &str,
     ground: &ExpiryContext<'_>,
-) -> Option<Expiry> {
+) -> Option<ArchiveExpiry> {
     let RetentionDecision { decision, reasons } = verdict;
-    let mut reasons: Vec<String> = reasons.iter().take(MOST_REASONS - 1).map(super::RetentionReason::stable).collect();
+    let mut reasons: Vec<String> =
+        reasons.iter().take(MOST_REASONS - 1).map(super::RetentionReason::status_text).collect();
     let is_held = match decision {
         ExpiryDecision::Expire => is_held_by_store(backup),
         ExpiryDecision::Keep => false,
@@ -403,7 +404,7 @@ fn expiry_of(
     let is_same = shown.is_some_and(|shown| shown.decision == *decision && shown.reasons == reasons) && !is_outdated;
     let policy_generation = ground.policy_generation;
     let pass_id = pass_id.to_owned();
-    (!is_same).then_some(Expiry { decision: *decision, reasons, policy_generation, pass_id, remaining })
+    (!is_same).then_some(ArchiveExpiry { decision: *decision, reasons, policy_generation, pass_id, remaining })
 }
 
 /// Whether an archive that others are let go upon is good and stays, by the object alone.

@@ -145,7 +145,7 @@ fn an_archive_that_a_restore_plans_with_stays() {
         };
         said(&decide_retention(&observed, at(10)))
     };
-    assert_eq!(decide("bucket"), ["b02 Keep pinned: restore r plans with it", "b01 Keep last 1"]);
+    assert_eq!(decide("bucket"), ["b02 Keep pinned: the plan of restore r uses it", "b01 Keep last 1"]);
     assert_eq!(decide("other"), ["b02 Expire kept by no rule (last 1)", "b01 Keep last 1"]);
 }
 
@@ -196,13 +196,21 @@ fn nothing_goes_while_something_about_the_location_is_in_doubt() {
             None,
             "cannot be written",
         ),
-        (listed_location(json!({"status": {"lastProbeTime": at(-3_591).to_string()}})), None, "is not of this hour"),
-        (listed_location(json!({"status": {"lastProbeTime": at(30 * DAY).to_string()}})), None, "is not of this hour"),
+        (
+            listed_location(json!({"status": {"lastProbeTime": at(-3_591).to_string()}})),
+            None,
+            "is more than an hour off",
+        ),
+        (
+            listed_location(json!({"status": {"lastProbeTime": at(30 * DAY).to_string()}})),
+            None,
+            "is more than an hour off",
+        ),
         // The operator's clock runs ahead, and its own notes with it; the agents' does not.
         (
             listed_location(json!({"status": {"execution": {"heartbeatTime": at(-365 * DAY).to_string()}}})),
             None,
-            "is not of this hour",
+            "is more than an hour off",
         ),
         (listed_location(json!({"status": {"clockSkewSeconds": -301}})), None, "differ by more than 5 minutes"),
     ] {
@@ -377,7 +385,7 @@ fn an_archive_of_a_slot_that_lies_ahead_pushes_nothing_out() {
         [
             "b02 Expire kept by no rule (last 1)",
             "b01 Keep last 1",
-            "b-365 Keep not counted: its run lies ahead by the operator's clock"
+            "b-365 Keep not counted: its scheduled time is in the future by the operator's clock"
         ]
     );
 }

@@ -60,7 +60,7 @@ pub enum RetentionReason {
 
 impl RetentionReason {
     /// As it stands in an object.
-    pub fn stable(&self) -> String {
+    pub fn status_text(&self) -> String {
         let words = match self {
             Self::Pinned(words) => format!("pinned: {words}"),
             Self::NotCounted(words) => format!("not counted: {words}"),
@@ -77,7 +77,7 @@ impl RetentionReason {
     }
 
     /// As a table shows it, with the rank.
-    pub fn ranked(&self) -> String {
+    pub fn table_text(&self) -> String {
         match self {
             Self::Last { rank, of } => format!("last {rank} of {of}"),
             Self::Bucket { unit, bucket: _, rank, of } => format!("{} {rank} of {of}", unit.as_str()),
@@ -88,7 +88,7 @@ impl RetentionReason {
             | Self::Paused(_)
             | Self::OlderThan { .. }
             | Self::YoungEnough { .. }
-            | Self::NoRule { .. } => self.stable(),
+            | Self::NoRule { .. } => self.status_text(),
         }
     }
 }
@@ -102,7 +102,7 @@ pub fn describe_policy(policy: &Retention) -> String {
     let rules = describe_rules(policy);
     match policy.max_age_days {
         Some(days) => {
-            format!("{rules}; none older than {}, but for the newest {}", days_words(days), policy.minimum_healthy)
+            format!("{rules}; none older than {}, except the newest {}", days_words(days), policy.minimum_healthy)
         }
         // Of a run a day, or of an hour, the rules may keep fewer than there must be.
         None if most_kept(policy) < policy.minimum_healthy => {

@@ -34,7 +34,7 @@ pub(super) struct DueRuns {
 
 impl DueRuns {
     /// Nothing is due, and no further slot is served.
-    pub(super) fn nothing(observed: &ObservedSchedule<'_>, now: Timestamp) -> Self {
+    pub(super) fn none_due(observed: &ObservedSchedule<'_>, now: Timestamp) -> Self {
         let before = observed.schedule.status.clone().unwrap_or_default();
         Self {
             create: Vec::new(),
@@ -86,7 +86,7 @@ pub(super) fn runs_due(
     now: Timestamp,
 ) -> DueRuns {
     let schedule = &observed.schedule;
-    let mut due = DueRuns::nothing(observed, now);
+    let mut due = DueRuns::none_due(observed, now);
     let served = due.served;
     let created = created_at(schedule, now);
     let is_first = schedule.spec.run_on_create && served.is_none();
@@ -216,7 +216,7 @@ fn serve_slot(
         let newest = if is_missed {
             format!(", the newest of {}", cron.local(slot))
         } else {
-            "; the newest is caught up".to_owned()
+            "; the newest is run now to catch up".to_owned()
         };
         let words = format!("{count} runs were missed{newest}");
         due.missed = Some((missed, words.clone()));
@@ -234,8 +234,8 @@ fn serve(due: &mut DueRuns, observed: &ObservedSchedule<'_>, slot: Timestamp, ca
     due.served = Some(slot);
     if let Some(running) = running_instead(observed, slot) {
         let has_begun = running.status.as_ref().is_some_and(|status| status.execution.is_some());
-        let doing = if has_begun { "still goes on" } else { "has not begun yet" };
-        let note = format!("the run of {slot} is left out: {} {doing}", name_of(running));
+        let doing = if has_begun { "is still running" } else { "has not begun yet" };
+        let note = format!("the run of {slot} is skipped: {} {doing}", name_of(running));
         due.leave_out(&run_names(&observed.schedule, slot).swap_remove(0), note);
         return;
     }
@@ -257,7 +257,7 @@ fn running_instead<'o>(observed: &ObservedSchedule<'o>, slot: Timestamp) -> Opti
 fn start(due: &mut DueRuns, observed: &ObservedSchedule<'_>, slot: Timestamp, cause: RunTrigger<'_>) {
     let names = run_names(&observed.schedule, slot);
     if let Some(foreign) = names.iter().find(|name| observed.taken_names.contains(*name)) {
-        let words = format!("the run of {slot} is left out: {foreign} exists and is not of this schedule");
+        let words = format!("the run of {slot} is skipped: {foreign} exists and does not belong to this schedule");
         due.leave_out(foreign, words);
         return;
     }
@@ -272,7 +272,7 @@ fn start(due: &mut DueRuns, observed: &ObservedSchedule<'_>, slot: Timestamp, ca
     let why = match cause {
         RunTrigger::Slot => "its time has come",
         RunTrigger::Creation => "spec.runOnCreate asks for it",
-        RunTrigger::Mended => "the last run failed for want of its location, which works now",
+        RunTrigger::Mended => "the last run failed because of its location, which works now",
         RunTrigger::Asked(_) => "the annotation run-now asks for it",
     };
     let list = missing.iter().map(|name| name.as_str()).collect::<Vec<_>>().join(", ");

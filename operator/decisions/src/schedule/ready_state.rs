@@ -52,7 +52,7 @@ pub(super) fn spool_words(schedule: &EtcdBackupSchedule) -> Option<String> {
     let spool = &schedule.spec.template.spec.limits.spool;
     let meant = spool.meant()?;
     Some(format!(
-        "spec.template.spec.limits.spool: {spool} means thousandths of a byte, so there is none; write {meant}"
+        "spec.template.spec.limits.spool: {spool} means thousandths of a byte, so there is no spool; write {meant}"
     ))
 }
 
@@ -65,14 +65,14 @@ fn judge_location(location: &EtcdBackupLocation, name: &str, policy: &Retention)
     }
     let conditions = location.status.as_ref().map_or(&[][..], |status| &status.conditions);
     let Some(ready) = find(conditions, ConditionType::Ready) else {
-        return ReadyState::waiting(Reason::Pending, format!("location {name} has not been tried out yet"));
+        return ReadyState::waiting(Reason::Pending, format!("location {name} has not been probed yet"));
     };
     let reason = Reason::parse(&ready.reason).unwrap_or(Reason::LocationUnavailable);
     let words = format!("location {name}: {}", ready.message);
     match ready.status.as_str() {
         "True" => ReadyState::current(
             ReadyReason::Accepted,
-            format!("backups go to location {name}; kept are: {}", describe_policy(policy)),
+            format!("backups go to location {name}; retention keeps: {}", describe_policy(policy)),
         ),
         "False" if is_true(conditions, ConditionType::Stalled) => ReadyState::failed(reason, words),
         "False" => ReadyState::troubled(reason, words),

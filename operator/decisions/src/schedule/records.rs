@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use lifeboat_crds::condition::find;
-use lifeboat_crds::schedule::Retained;
+use lifeboat_crds::schedule::RetainedBackups;
 use lifeboat_crds::{ConditionType, EtcdBackup, ObjectName, Reason, Time, label};
 
 use super::name_of;
@@ -39,7 +39,7 @@ pub(super) struct ScheduleHistory {
     /// The newest run that is over.
     pub(super) finished: Option<FinishedRun>,
     /// The good ones.
-    pub(super) retained: Retained,
+    pub(super) retained: RetainedBackups,
 }
 
 /// Sums the records up. How a run ended whose slot lies ahead says nothing: it was started under a clock that was
@@ -62,7 +62,7 @@ pub(super) fn summarize(backups: &[&EtcdBackup], now: Timestamp) -> ScheduleHist
     let newest = newest_first().next().and_then(|run| run.first());
     let good: Vec<&EtcdBackup> = backups.iter().copied().filter(|backup| backup.is(ConditionType::Complete)).collect();
     let kept: Vec<&EtcdBackup> = good.iter().filter(|backup| !is_lost(backup)).copied().collect();
-    let retained = Retained {
+    let retained = RetainedBackups {
         count: i64::try_from(kept.len()).unwrap_or(i64::MAX),
         bytes: kept.iter().filter_map(|backup| backup.status.as_ref()?.stored_size_bytes).sum(),
         oldest: kept.iter().filter_map(|backup| completion(backup)).min().map(Time),

@@ -43,7 +43,7 @@ impl TransferFixture {
             client: self.etcd.client().await,
             snapshot: SnapshotRequest { limits, bytes_per_second: None, require_leader: true },
             database: None,
-            level: Level::Content,
+            level: CheckDepth::Content,
             wants_hash_kv: false,
             packing: PackingOptions { zstd_level: 1, recipients: None, plain_copy: None },
             turn: Arc::clone(&self.turn).try_acquire_owned().unwrap(),

@@ -44,7 +44,7 @@ async fn a_value_larger_than_the_window_is_proven_from_a_read_back() {
         client: etcd.client().await,
         snapshot: SnapshotRequest { limits, bytes_per_second: None, require_leader: true },
         database: None,
-        level: lifeboat_snapshot::Level::Content,
+        level: lifeboat_snapshot::CheckDepth::Content,
         wants_hash_kv: true,
         packing: PackingOptions { zstd_level: 1, recipients: None, plain_copy: None },
         turn: Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap(),

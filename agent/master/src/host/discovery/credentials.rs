@@ -25,13 +25,17 @@ pub fn read_api_server(server: &ManifestServer, found: &mut EtcdDiscovery) -> Ap
     if let Some(path) = server.arguments.get("encryption-provider-config") {
         match server.host_path(path) {
             Ok(host) => found.api_server.encryption_config = Some(host),
-            Err(words) => found.remarks.push(format!("the encryption configuration is not known on the host: {words}")),
+            Err(words) => found
+                .remarks
+                .push(format!("the path of the encryption configuration on this master is not known: {words}")),
         }
     }
     for path in server.arguments.all("service-account-key-file") {
         match server.host_path(path) {
             Ok(host) => found.api_server.service_account_keys.push(host),
-            Err(words) => found.remarks.push(format!("a service-account key is not known on the host: {words}")),
+            Err(words) => {
+                found.remarks.push(format!("the path of a service-account key on this master is not known: {words}"))
+            }
         }
     }
     ApiServerAccess {

@@ -27,9 +27,9 @@ pub fn read_directories(
                 found.volume_mount = Some(place.mounted_at);
                 found.sources.insert("volume", format!("the hostPath in {}", server.file));
             }
-            Err(words) => {
-                found.remarks.push(format!("etcd's data directory is not known on the host: {words}; give --data-dir"))
-            }
+            Err(words) => found.remarks.push(format!(
+                "the path of etcd's data directory on this master is not known: {words}; give --data-dir"
+            )),
         },
     }
     if found.platform == Platform::Kublr {
@@ -44,8 +44,10 @@ pub fn read_directories(
                 found.wal_dir = Some(place.host);
             }
             Err(words) => {
-                found.remarks.push(format!("etcd's WAL directory is not known on the host: {words}"));
-                found.restore_problems.push(format!("etcd's WAL directory is not known on the host: {words}"));
+                found.remarks.push(format!("the path of etcd's WAL directory on this master is not known: {words}"));
+                found
+                    .restore_problems
+                    .push(format!("the path of etcd's WAL directory on this master is not known: {words}"));
             }
         }
     }
@@ -61,8 +63,8 @@ fn volume_in_data(server: &ManifestServer, arguments: &ServerArguments) -> Optio
     let member = Path::new(arguments.get("data-dir")?).join("member");
     let mount = server.container.mounts.iter().find(|mount| mount.at.starts_with(&member))?;
     Some(format!(
-        "{} mounts a volume of its own at {}, inside of the data that a restore replaces: mount it elsewhere, and \
-         name a directory in it with --wal-dir",
+        "{} mounts a separate volume at {}, inside the data that a restore replaces: mount it elsewhere, and name a \
+         directory in it with --wal-dir",
         server.file,
         mount.at.display()
     ))

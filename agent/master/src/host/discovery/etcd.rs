@@ -27,8 +27,8 @@ pub fn read_etcd(server: &ManifestServer, facts: &HostFacts, found: &mut EtcdDis
              --etcd-ca, --etcd-cert, --etcd-key and --data-dir"
         ));
         found.remarks.push(format!(
-            "a restore must know etcd's name and its peers, which no flag tells: write its arguments into {file} as \
-             a list, such as `command: [etcd, --name=…]`, instead of one line for a shell"
+            "a restore needs etcd's name and peers, and no flag of lifeboat can supply them: write etcd's arguments \
+             into {file} as a list, such as `command: [etcd, --name=…]`, instead of one shell line"
         ));
         return;
     }
@@ -57,14 +57,14 @@ pub fn read_etcd(server: &ManifestServer, facts: &HostFacts, found: &mut EtcdDis
     found.quota = arguments.quota();
     if arguments.get("force-new-cluster").is_some_and(is_true) {
         found.forces_new_cluster = Some(format!(
-            "{file} starts etcd with force-new-cluster, left there by a rescue: at its next start it leaves any \
-             other members and goes on alone. Remove that setting first"
+            "{file} starts etcd with force-new-cluster, probably left over from a manual recovery: at its next start \
+             etcd leaves any other members and continues alone. Remove that setting first"
         ));
     }
     if let Some(text) = arguments.get("quota-backend-bytes").filter(|text| parse_integer(text).is_none()) {
         found
             .remarks
-            .push(format!("--quota-backend-bytes={text} is no number of bytes, and etcd does not start with it"));
+            .push(format!("--quota-backend-bytes={text} is not a number of bytes, and etcd does not start with it"));
     }
     read_directories(server, arguments, facts, found);
     found.server_certificate = arguments.get("cert-file").and_then(|path| server.host_path(path).ok());
@@ -72,7 +72,7 @@ pub fn read_etcd(server: &ManifestServer, facts: &HostFacts, found: &mut EtcdDis
     if found.endpoint.is_none() {
         let urls = found.listen_client_urls.join(",");
         found.problems.push(if urls.is_empty() {
-            format!("{file} does not tell where etcd listens for clients: give --etcd-endpoint")
+            format!("{file} does not say where etcd listens for clients: give --etcd-endpoint")
         } else {
             format!("--listen-client-urls={urls} in {file} holds no URL to connect to: give --etcd-endpoint")
         });
@@ -147,6 +147,6 @@ fn read_config(path: &str, facts: &HostFacts) -> Result<ServerArguments, String>
     match &facts.etcd_config {
         None => Err(hidden("that file was not read")),
         Some(Err(words)) => Err(hidden(words)),
-        Some(Ok(text)) => parse_config_file(text).map_err(|error| hidden(&format!("it is not understood: {error}"))),
+        Some(Ok(text)) => parse_config_file(text).map_err(|error| hidden(&format!("it cannot be parsed: {error}"))),
     }
 }

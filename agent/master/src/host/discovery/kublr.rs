@@ -35,15 +35,13 @@ impl KublrFiles {
                 Ok(Some(path)) if path.is_absolute() => return StoragePath::Known { path, source },
                 Ok(Some(path)) => {
                     return StoragePath::NotUnderstood(format!(
-                        "{source} says that etcd_storage.path is {path:?}, which is no absolute path: pass \
+                        "{source} says that etcd_storage.path is {path:?}, which is not an absolute path: pass \
                          --data-dir"
                     ));
                 }
                 Ok(None) => {}
                 Err(words) => {
-                    return StoragePath::NotUnderstood(format!(
-                        "{source} is not understood ({words}): pass --data-dir"
-                    ));
+                    return StoragePath::NotUnderstood(format!("{source} cannot be parsed ({words}): pass --data-dir"));
                 }
             }
         }

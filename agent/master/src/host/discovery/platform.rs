@@ -15,15 +15,13 @@ const HOMES: [(&str, Platform); 4] = [
     ("/var/snap/microk8s", Platform::MicroK8s),
 ];
 
-pub const SERVICE_RESTORE: &str = "etcd runs as a service here, which Lifeboat backs up and does not restore: fetch \
-                                   a backup (`lifeboat backup fetch`) and copy it to every master; stop every API \
-                                   server, then etcd everywhere; on each master make new data from it with `etcdutl \
-                                   snapshot restore FILE --data-dir NEW --name OWN-NAME \
-                                   --initial-advertise-peer-urls OWN-URL --initial-cluster NAME=URL,… \
-                                   --initial-cluster-token NEW-TOKEN --bump-revision 1000000000 --mark-compacted`, \
-                                   with the same list and token everywhere (without them each master begins a \
-                                   cluster of its own); put it in place of the old data, and start etcd everywhere, \
-                                   then the API servers";
+pub const SERVICE_RESTORE: &str = "etcd runs as a service on this master, which Lifeboat backs up and does not \
+     restore. To restore by hand: fetch a backup (`lifeboat backup fetch`) and copy it to every master; stop every \
+     API server, then etcd everywhere; on each master create new data with `etcdutl snapshot restore FILE --data-dir \
+     NEW --name OWN-NAME --initial-advertise-peer-urls OWN-URL --initial-cluster NAME=URL,… --initial-cluster-token \
+     NEW-TOKEN --bump-revision 1000000000 --mark-compacted`, with the same list and token everywhere (without them \
+     each master starts a separate cluster); put it in place of the old data, and start etcd everywhere, then the \
+     API servers";
 
 pub fn platform_of(facts: &HostFacts, servers: &ManifestServers, remarks: &mut Vec<String>) -> Platform {
     let marker = facts.markers.iter().next().copied();
@@ -38,7 +36,7 @@ pub fn platform_of(facts: &HostFacts, servers: &ManifestServers, remarks: &mut V
     match (marker, plain) {
         (Some(marker), Some(server)) => {
             remarks.push(format!(
-                "{} exists, but the kubelet runs etcd from {}: taken for left over from {}",
+                "{} exists, but the kubelet runs etcd from {}: assuming that it is left over from {}",
                 marker.path(),
                 server.file,
                 marker.platform().as_str(),
@@ -80,18 +78,19 @@ pub fn no_etcd_message(facts: &HostFacts, servers: &ManifestServers, platform: P
     }
     if let Some(servers) = external_etcd(servers) {
         return format!(
-            "the API server of this node uses an etcd elsewhere ({servers}) and no manifest in {directory} runs etcd: \
-             Lifeboat looks after the etcd of its own node; run it on the hosts of that etcd, or {way_out}"
+            "the API server of this master uses an external etcd ({servers}) and no manifest in {directory} runs \
+             etcd: Lifeboat handles only the etcd of the machine that it runs on; run it on that etcd's machines, or \
+             {way_out}"
         );
     }
     match platform {
         Platform::StaticPods | Platform::Unknown if facts.manifests.is_empty() => format!(
-            "no static pod manifest was found in {directory}: is this a control-plane node with its own etcd? Set \
-             --manifest-dir if they lie elsewhere, or {way_out}"
+            "no static pod manifest was found in {directory}: is this a master with its own etcd? Set --manifest-dir \
+             if the manifests are elsewhere, or {way_out}"
         ),
         Platform::StaticPods | Platform::Unknown => format!(
-            "no manifest in {directory} runs etcd: is etcd external, or does it run as a service? Lifeboat looks after \
-             the etcd of its own node; {way_out}"
+            "no manifest in {directory} runs etcd: is etcd external, or does it run as a service? Lifeboat handles \
+             only the etcd of the machine that it runs on; {way_out}"
         ),
         Platform::Kublr => {
             format!(
@@ -102,13 +101,16 @@ pub fn no_etcd_message(facts: &HostFacts, servers: &ManifestServers, platform: P
             format!("this is a k3s server, whose etcd is not a static pod (see `k3s etcd-snapshot`); {way_out}")
         }
         Platform::Rke2 => {
-            format!("this is an RKE2 server, whose layout is not read (see `rke2 etcd-snapshot`); {way_out}")
+            format!(
+                "this is an RKE2 server, whose layout Lifeboat does not support (see `rke2 etcd-snapshot`); {way_out}"
+            )
         }
         Platform::Talos => {
             format!("this is a Talos machine, whose etcd is not a static pod (see `talosctl etcd snapshot`); {way_out}")
         }
         Platform::OpenShift => format!(
-            "this is an OpenShift master, whose layout is not read (see `cluster-backup.sh` on the node); {way_out}"
+            "this is an OpenShift master, whose layout Lifeboat does not support (see `cluster-backup.sh` on this \
+             master); {way_out}"
         ),
         Platform::K0s => {
             format!("this is a k0s controller, whose etcd is not a static pod (see `k0s backup`); {way_out}")
@@ -118,8 +120,7 @@ pub fn no_etcd_message(facts: &HostFacts, servers: &ManifestServers, platform: P
         }
         Platform::Kops => {
             format!(
-                "this is a master of kOps, whose etcd-manager runs etcd (see `etcd-manager-ctl list-backups`); \
-                 {way_out}"
+                "this is a kOps master, where etcd-manager runs etcd (see `etcd-manager-ctl list-backups`); {way_out}"
             )
         }
     }
@@ -154,7 +155,7 @@ pub fn etcd_of_service(facts: &HostFacts, servers: &ManifestServers, platform: P
 fn refused_etcd(facts: &HostFacts, servers: &ManifestServers) -> Option<String> {
     let refused = servers.refused.iter().find(|(file, _)| file.starts_with("etcd"));
     let begin = facts.manifest_dir.join("etcd").display().to_string();
-    refused.map(|(file, words)| format!("{file} is none that the kubelet takes: {words}")).or_else(|| {
+    refused.map(|(file, words)| format!("{file} is not a manifest that the kubelet accepts: {words}")).or_else(|| {
         let unreadable = facts.unreadable.iter().find(|words| words.starts_with(&begin));
         unreadable.cloned()
     })
@@ -169,10 +170,12 @@ pub fn unsupported_restore_message(platform: Platform) -> Option<String> {
         Platform::OpenShift => ("an OpenShift master", "`cluster-restore.sh` on the recovery host"),
         Platform::K0s => ("a k0s controller", "`k0s restore FILE`"),
         Platform::MicroK8s => ("MicroK8s", "`microk8s dbctl restore FILE`"),
-        Platform::Kops => ("a master of kOps", "`etcd-manager-ctl --backup-store=… restore-backup NAME`"),
+        Platform::Kops => ("a kOps master", "`etcd-manager-ctl --backup-store=… restore-backup NAME`"),
         Platform::Unknown => {
-            return Some("what runs etcd on this host is not understood: see --manifest-dir and --data-dir".to_owned());
+            return Some(
+                "Lifeboat cannot tell how etcd is run on this master: see --manifest-dir and --data-dir".to_owned(),
+            );
         }
     };
-    Some(format!("this is {name}, which Lifeboat does not restore: its own way is {way}"))
+    Some(format!("this is {name}, which Lifeboat does not restore: use its own tool, {way}"))
 }

@@ -6,12 +6,14 @@ use crate::host::servers::{ManifestServer, ManifestServers, PROGRAMS};
 pub fn add_server_remarks(servers: &ManifestServers, facts: &HostFacts, found: &mut EtcdDiscovery) {
     let directory = facts.manifest_dir.display();
     let refused = servers.refused.iter();
-    found.remarks.extend(refused.map(|(file, words)| format!("the kubelet does not take {directory}/{file}: {words}")));
+    found
+        .remarks
+        .extend(refused.map(|(file, words)| format!("the kubelet does not accept {directory}/{file}: {words}")));
     let etcds = servers.of("etcd");
     if etcds.len() > 1 {
         found.remarks.push(format!(
-            "{} manifests in {directory} run etcd ({}); {} is believed. The kubelet starts every file that does not \
-             begin with a dot: move copies elsewhere",
+            "{} manifests in {directory} run etcd ({}); Lifeboat uses {}. The kubelet starts every file whose name \
+             does not begin with a dot: move copies elsewhere",
             etcds.len(),
             names(etcds, ", "),
             etcds[0].file,
@@ -27,8 +29,8 @@ fn names(servers: &[ManifestServer], between: &str) -> String {
 
 fn other_words(server: &ManifestServer) -> String {
     format!(
-        "{} runs another etcd, at {}: what it keeps, such as events, is not covered by backups and restores, and it \
-         is left alone",
+        "{} runs another etcd, at {}: its data, such as events, is not covered by backups and restores, and it is \
+         left alone",
         server.file,
         server.arguments.listen_client_urls().join(","),
     )
@@ -44,8 +46,8 @@ pub fn find_duplicate_programs(servers: &ManifestServers, facts: &HostFacts) -> 
                 names(found, " and "),
                 facts.manifest_dir.display(),
                 if program == "etcd" {
-                    ". An etcd of its own is known by --data-dir, --listen-client-urls and --listen-peer-urls that \
-                     are all others"
+                    ". If one of them is meant as a separate etcd, its --data-dir, --listen-client-urls and \
+                     --listen-peer-urls must all differ from the other's"
                 } else {
                     ""
                 }

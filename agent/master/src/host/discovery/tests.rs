@@ -250,7 +250,9 @@ fn half_an_override_of_the_certificates_names_the_missing_half() {
     let found = discover(&corpus("kubeadm/v1.35"), &overrides);
     assert_eq!(
         found.problems,
-        strings(&["the files to reach etcd with go together: --etcd-ca and --etcd-key are not given"])
+        strings(&[
+            "--etcd-ca, --etcd-cert and --etcd-key must be given together: --etcd-ca and --etcd-key are not given"
+        ])
     );
 }
 
@@ -307,7 +309,7 @@ fn a_copy_beside_the_manifest_is_remarked_and_not_believed() {
     let found = discover(&facts, &EtcdOverrides::default());
     assert_eq!(found.data_dir.as_deref(), Some(Path::new("/var/lib/etcd")));
     assert_eq!(found.problems, strings(&[]));
-    let broken = "the kubelet does not take /etc/kubernetes/manifests/broken.yaml: ";
+    let broken = "the kubelet does not accept /etc/kubernetes/manifests/broken.yaml: ";
     assert!(found.remarks.iter().any(|remark| remark.starts_with(broken)), "{:?}", found.remarks);
     assert!(found.remarks.iter().any(|remark| remark.contains("etcd.yaml, a-copy.yaml")), "{:?}", found.remarks);
 }
@@ -692,7 +694,7 @@ fn an_etcd_that_runs_as_a_service_is_backed_up_and_its_own_restore_is_told() {
     assert!(!obstacle.contains("give --data-dir"), "{obstacle}");
     // Somebody else's, whose address begins alike.
     let elsewhere = with("https://10.0.0.111:2379");
-    assert!(elsewhere.endpoint.is_none() && elsewhere.problems[0].contains("an etcd elsewhere"), "{elsewhere:?}");
+    assert!(elsewhere.endpoint.is_none() && elsewhere.problems[0].contains("an external etcd"), "{elsewhere:?}");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! What an agent's answer to an errand means for the backup. Assigns nothing.
 
-use lifeboat_crds::backup::Verification;
+use lifeboat_crds::backup::ArchiveVerification;
 use lifeboat_crds::event::EventReason;
 use lifeboat_crds::{ConditionStatus, ConditionType, Reason, Task, TaskError};
 
@@ -50,7 +50,7 @@ impl FinishedBackupEvaluation<'_> {
         self.events.extend(event);
     }
 
-    fn take_verification(&mut self, verification: Verification) {
+    fn take_verification(&mut self, verification: ArchiveVerification) {
         let level = verification.level;
         if self.status.verification.as_ref() != Some(&verification) {
             let words = format!("read back and verified at level {}", level.as_str());

@@ -81,7 +81,7 @@ pub(super) const fn pause_after(error: Option<Reason>) -> SignedDuration {
 
 impl FinishedBackupEvaluation<'_> {
     /// The errand that comes first.
-    pub(super) fn errand(&mut self) -> Option<FollowUpTask> {
+    pub(super) fn next_task(&mut self) -> Option<FollowUpTask> {
         if self.is_deletion_asked() {
             return Some(FollowUpTask::Delete);
         }
@@ -114,7 +114,8 @@ impl FinishedBackupEvaluation<'_> {
         };
         if asked != id {
             let words = format!(
-                "nothing was deleted: the annotation {} says {asked:?}; to delete archive and record it must say {id}",
+                "nothing was deleted: the annotation {} says {asked:?}; to delete the archive and this EtcdBackup it \
+                 must say {id}",
                 label::DELETE_ARCHIVE
             );
             self.note(Some(EventReason::RetentionHeld), words);
@@ -123,8 +124,8 @@ impl FinishedBackupEvaluation<'_> {
         if let Some(why) = self.pin() {
             self.status.deletion_refused = Some(id);
             let words = format!(
-                "nothing was deleted: the backup is pinned ({why}); remove the pin first, by the empty value of the \
-                 annotation {}, and the annotation {}; then set that anew",
+                "nothing was deleted: the backup is pinned ({why}); remove the pin first, by setting the annotation \
+                 {} to an empty value; then remove the annotation {} and set it again",
                 label::PIN,
                 label::DELETE_ARCHIVE
             );

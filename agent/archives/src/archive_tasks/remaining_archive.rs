@@ -68,7 +68,7 @@ mod tests {
             }
             other => panic!("{other:?}"),
         };
-        assert!(refused().await.contains("b1, which is to stay"), "no manifest");
+        assert!(refused().await.contains("b1, which retention keeps"), "no manifest");
         let manifest = json!({"formatVersion": "1.0", "payload": {"backupId": ID, "data": "snapshot-1-aa.db.zst",
             "attempt": 1, "object": {"namespace": "n", "name": "b", "spec": {"locationRef": {"name": "l"}}},
             "cluster": {"uid": "uid", "etcdClusterId": "1", "members": []},

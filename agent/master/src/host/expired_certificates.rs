@@ -9,7 +9,7 @@ use super::files::HostRoot;
 
 /// What has ended of `shown`, by which clients and peers know etcd, and of `clients`, which can be shown to it: of
 /// those one that lasts is enough. In words.
-pub fn find_ended_certificates(
+pub fn find_expired_certificates(
     root: &HostRoot,
     shown: &[PathBuf],
     clients: &[&Path],
@@ -34,8 +34,8 @@ pub fn find_ended_certificates(
     (!words.is_empty()).then(|| {
         format!(
             "certificates of etcd have expired, and a restore does not fix that: {}. Renew them on every master \
-             (kubeadm: `kubeadm certs renew all`), restart the pods of the control plane, and see whether etcd \
-             serves again",
+             (kubeadm: `kubeadm certs renew all`), restart the control-plane pods, and check whether etcd serves \
+             again",
             words.join(", ")
         )
     })
