@@ -18,8 +18,11 @@ metadata:
 # Add the kinds that your namespace held: the plan names the rights that it misses.
 rules:
   - apiGroups: [""]
-    resources: [namespaces, serviceaccounts, configmaps, secrets, services]
+    resources: [namespaces, serviceaccounts, configmaps, secrets, services, persistentvolumeclaims]
     verbs: [list, create, patch]
+  - apiGroups: [""]
+    resources: [persistentvolumes]
+    verbs: [list] # and patch, for spec.bindVolumes
   - apiGroups: [apps]
     resources: [deployments]
     verbs: [list, create, patch]

@@ -66,7 +66,10 @@ pub async fn run_recover_objects(cancel: &CancellationToken) -> Result<(), Strin
         let _ = io::copy(&mut io::stdin(), &mut io::sink());
         agent_left.cancel();
     });
-    let result = cancel.run_until_cancelled(recover(request)).await.ok_or("it was stopped on the master")??;
+    let result = cancel
+        .run_until_cancelled(recover(request))
+        .await
+        .ok_or("the agent was stopped before the work was done")??;
     writeln!(io::stdout(), "{}", serde_json::to_string(&result).map_err(words)?).map_err(words)
 }
 
@@ -75,11 +78,8 @@ async fn recover(request: RecoveryRequest) -> Result<RecoveryResult, String> {
     let backup = discover_backup(connect_opened(opened).await?).await.map_err(words)?;
     let living = ClusterObjects::discover(cluster.connect()?).await.map_err(words)?;
     let clusters = TwoClusters::new(backup, living, spec.target_namespace, "default", &spec.objects).map_err(words)?;
-    let found = clusters.read(spec.selector.as_deref()).await.map_err(words)?;
-    if found.wanted.is_empty() {
-        return Err("the backup holds nothing of that: `kubectl lifeboat diff` shows what it holds".to_owned());
-    }
-    let remarks = found.remarks_on_wanted();
+    let found = clusters.read_for_recovery(spec.selector.as_deref()).await.map_err(words)?;
+    let remarks = found.remarks.clone();
     let options = RecoveryOptions { replaces: spec.replace, binds_volumes: spec.bind_volumes };
     let input = clusters.plan_input(found, options).await;
     let plan = plan_recovery(&input);

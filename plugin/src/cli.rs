@@ -72,8 +72,8 @@ pub enum PluginCommand {
     Diff(DiffArguments),
     /// Take objects back out of a backup. Shows what it would do; --approve does it. What exists is left alone.
     ///
-    /// Says -n for a whole namespace, KIND/NAME for single objects, or -l for those with labels. The same command again
-    /// goes on where the last one could not. The backup is pinned.
+    /// Give -n for a whole namespace, KIND/NAME for single objects, or -l for those with labels. It pins the backup
+    /// first. Repeat the command to finish what was refused or had to wait. -o prints the values of Secrets, too.
     Recover(RecoverArguments),
     /// Look at operator, agents, certificates, clocks, room, stores and your own rights; each finding with its cure.
     Doctor(OutputArguments),
@@ -206,7 +206,7 @@ pub struct ObjectSelection {
     /// Master that opens BACKUP. [default: one that does not lead]
     #[arg(long, value_name = "NODE")]
     pub master: Option<String>,
-    /// Those with these labels, as kubectl has it.
+    /// Only objects with these labels, such as app=web.
     #[arg(short = 'l', long)]
     pub selector: Option<String>,
     /// Namespace of the objects.
@@ -254,13 +254,13 @@ pub struct RecoverArguments {
     /// Which objects.
     #[command(flatten)]
     pub selection: ObjectSelection,
-    /// Do it.
+    /// Carry the plan out.
     #[arg(long, conflicts_with = "output")]
     pub approve: bool,
-    /// Make objects that exist and differ as they were.
+    /// Overwrite objects that exist and differ from the backup.
     #[arg(long)]
     pub replace: bool,
-    /// Let claims have their volumes again that are still there.
+    /// Bind claims to their old volumes again, where those still exist.
     #[arg(long)]
     pub bind_volumes: bool,
     /// Print the objects as they would be created, for Git or kubectl, instead of the plan.

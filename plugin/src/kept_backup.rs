@@ -8,23 +8,36 @@ use crate::archives::{pin_of, write_pin};
 use crate::cli::ConnectionArguments;
 use crate::cluster::{ClusterConnection, parse_all};
 use crate::failure::CommandFailure;
+use crate::progress::notice;
 
 /// What the pin says to whoever finds it.
 const REASON: &str = "objects are recovered from it";
 
-/// Pins an opened backup, unless it is pinned already. Gives what a person should know of that.
-pub async fn keep_backup(connection: &ConnectionArguments, opened: &Kubeconfig) -> Option<String> {
-    let kept = match backup_id(opened) {
-        Some(id) => pin_archive(connection, &id).await,
-        None => Err(CommandFailure::NotFound("it was opened from a file, or its kubeconfig was renamed".to_owned())),
+/// Pins a backup that is yet to be opened, unless it is pinned already, and says so.
+pub async fn keep_named_backup(connection: &ConnectionArguments, name: &str) {
+    // That there is none of this name is said by its opening.
+    announce(pin_backups(connection, |backup| backup.name_any() == name).await.map(Option::unwrap_or_default));
+}
+
+/// The same for one that somebody has opened.
+pub async fn keep_opened_backup(connection: &ConnectionArguments, opened: &Kubeconfig) {
+    let missing = |words: &str| CommandFailure::NotFound(words.to_owned());
+    let Some(id) = backup_id(opened) else {
+        return announce(Err(missing("it was opened from a file, or the context in its kubeconfig was renamed")));
     };
-    match kept {
-        Ok(pinned) if pinned.is_empty() => None,
-        Ok(pinned) => {
-            let names = pinned.join(" ");
-            Some(format!("{names} is pinned now, so that no schedule deletes it: `kubectl lifeboat unpin` ends that"))
-        }
-        Err(failure) => Some(format!("the backup was not pinned, and its schedule may delete it: {failure}")),
+    let pinned = pin_backups(connection, |backup| is_of_archive(backup, &id)).await;
+    announce(pinned.and_then(|names| names.ok_or_else(|| missing(&format!("this cluster has no EtcdBackup of {id}")))));
+}
+
+/// At once, and not with the answer: the pin stays if the command fails later.
+fn announce(pinned: Result<Vec<String>, CommandFailure>) {
+    match pinned {
+        Ok(names) => names.iter().for_each(|name| {
+            notice(&format!(
+                "{name} is pinned now, so no schedule deletes it. Afterwards: kubectl lifeboat unpin {name}"
+            ));
+        }),
+        Err(failure) => notice(&format!("The backup was not pinned, so its schedule may delete it: {failure}")),
     }
 }
 
@@ -33,29 +46,30 @@ fn backup_id(opened: &Kubeconfig) -> Option<BackupId> {
     opened.current_context.as_deref()?.parse().ok()
 }
 
-/// Pins every EtcdBackup of an archive that is not pinned, and gives their names.
-async fn pin_archive(connection: &ConnectionArguments, id: &BackupId) -> Result<Vec<String>, CommandFailure> {
+fn is_of_archive(backup: &EtcdBackup, id: &BackupId) -> bool {
+    backup.status.as_ref().and_then(|status| status.backup_id.as_deref()) == Some(id.as_str())
+}
+
+/// Pins the EtcdBackups that are meant and not pinned, and gives their names; `None` where none is meant.
+async fn pin_backups(
+    connection: &ConnectionArguments,
+    is_meant: impl Fn(&EtcdBackup) -> bool,
+) -> Result<Option<Vec<String>>, CommandFailure> {
     // The namespace of the command line is that of the objects.
     let connection = ConnectionArguments { namespace: None, ..connection.clone() };
     let cluster = ClusterConnection::connect(&connection).await?;
-    let backups = parse_all::<EtcdBackup>(cluster.list::<EtcdBackup>("").await?).items;
-    let missing = || CommandFailure::NotFound(format!("this cluster has no EtcdBackup of {id}"));
-    let names = unpinned(&backups, id).ok_or_else(missing)?;
-    for name in &names {
+    let names = unpinned(&parse_all::<EtcdBackup>(cluster.list::<EtcdBackup>("").await?).items, is_meant);
+    for name in names.iter().flatten() {
         write_pin(&cluster, name, REASON).await?;
     }
     Ok(names)
 }
 
-/// Names of an archive's EtcdBackups that nobody pinned; `None` where it has none at all.
-fn unpinned(backups: &[EtcdBackup], id: &BackupId) -> Option<Vec<String>> {
-    let is_of = |backup: &&EtcdBackup| {
-        backup.status.as_ref().and_then(|status| status.backup_id.as_deref()) == Some(id.as_str())
-    };
+fn unpinned(backups: &[EtcdBackup], is_meant: impl Fn(&EtcdBackup) -> bool) -> Option<Vec<String>> {
     let is_pinned = |backup: &EtcdBackup| {
         pin_of(backup).is_some() || backup.annotations().get(label::PIN).is_some_and(|words| !words.is_empty())
     };
-    let mut found = backups.iter().filter(is_of).peekable();
+    let mut found = backups.iter().filter(|backup| is_meant(backup)).peekable();
     found.peek()?;
     Some(found.filter(|backup| !is_pinned(backup)).map(ResourceExt::name_any).collect())
 }
@@ -79,8 +93,9 @@ mod tests {
         };
         let other = backup("other", "20261124-020304-00000000", "");
         let all = [other.clone(), backup("free", id.as_str(), ""), backup("held", id.as_str(), "audit")];
-        assert_eq!(unpinned(&all, &id), Some(vec!["free".to_owned()]));
-        assert_eq!(unpinned(&all[2..], &id), Some(Vec::new()));
-        assert_eq!(unpinned(&[other], &id), None);
+        let is_meant = |backup: &EtcdBackup| is_of_archive(backup, &id);
+        assert_eq!(unpinned(&all, is_meant), Some(vec!["free".to_owned()]));
+        assert_eq!(unpinned(&all[2..], is_meant), Some(Vec::new()));
+        assert_eq!(unpinned(&[other], is_meant), None);
     }
 }

@@ -19,7 +19,7 @@ pub async fn run_open(
     let options = OpeningOptions { identity: identity.clone(), close_after: *lifetime, master: master.clone() };
     let mut access = BackupAccess::open(connection, backup, &options).await?;
     let unwritten =
-        |error: &dyn std::fmt::Display| CommandFailure::NotDone(format!("no kubeconfig is written: {error}"));
+        |error: &dyn std::fmt::Display| CommandFailure::NotDone(format!("the kubeconfig cannot be written: {error}"));
     // Readable by this person alone, and gone with this process.
     let mut file = tempfile::Builder::new().prefix("opened-").suffix(".yaml").tempfile().map_err(|e| unwritten(&e))?;
     let text = serde_norway::to_string(&access.kubeconfig).map_err(|error| unwritten(&error))?;

@@ -41,7 +41,10 @@ impl OpenedBackups {
         let (mut ways, mut accesses) = (Vec::new(), Vec::new());
         let names = selection.take_backups()?;
         if names.len() + usize::from(with.is_some()) > 2 {
-            return Err(CommandFailure::Usage(format!("these are too many backups: {}", names.join(" "))));
+            return Err(CommandFailure::Usage(format!(
+                "two backups at most can be compared; write objects as KIND/NAME: {}",
+                names.join(" ")
+            )));
         }
         for name in names {
             let access = BackupAccess::open(&connection, &name, &options).await?;
@@ -88,7 +91,7 @@ impl OpenedBackups {
 fn read_opened(path: &Path) -> Result<Kubeconfig, CommandFailure> {
     Kubeconfig::read_from(path).map_err(|error| {
         CommandFailure::NotDone(format!(
-            "{} does not lead into an opened backup: open it again ({})",
+            "{} is not the kubeconfig of an open backup: open it again, or name the backup ({})",
             path.display(),
             with_causes(&error)
         ))

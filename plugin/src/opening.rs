@@ -114,7 +114,7 @@ async fn await_open(agent: &mut BufReader<Box<dyn AgentStream>>) -> Result<(Valu
             Some(OpeningAnswer::Waiting) => {}
             Some(OpeningAnswer::Open { kubeconfig, port }) => return Ok((kubeconfig, port)),
             Some(OpeningAnswer::Refused { message }) => return Err(CommandFailure::NotDone(message)),
-            None => return Err(lost("it said nothing")),
+            None => return Err(lost("it closed without an answer")),
         }
     }
 }
@@ -123,7 +123,7 @@ async fn await_open(agent: &mut BufReader<Box<dyn AgentStream>>) -> Result<(Valu
 async fn next_answer(agent: &mut BufReader<Box<dyn AgentStream>>) -> Result<Option<OpeningAnswer>, CommandFailure> {
     let mut line = String::new();
     let read = timeout(SILENCE, agent.read_line(&mut line)).await;
-    match read.map_err(|_elapsed| lost("it is silent"))? {
+    match read.map_err(|_elapsed| lost("no answer for a minute"))? {
         Ok(0) => Ok(None),
         Ok(_) => serde_json::from_str(&line).map(Some).map_err(|error| {
             CommandFailure::NotDone(format!("the agent is of another version of Lifeboat than this program: {error}"))
@@ -133,7 +133,7 @@ async fn next_answer(agent: &mut BufReader<Box<dyn AgentStream>>) -> Result<Opti
 }
 
 fn lost(why: &str) -> CommandFailure {
-    CommandFailure::NotDone(format!("the connection to the agent ended: {why}; its log says more"))
+    CommandFailure::NotDone(format!("the connection to the agent was lost ({why}): try again, or read the agent's log"))
 }
 
 fn read_identity(file: &Path) -> Result<String, CommandFailure> {
@@ -156,7 +156,7 @@ fn choose_master(members: &[EtcdMember], wanted: Option<&str>) -> Result<Opening
         let who = wanted.map_or("no agent".to_owned(), |name| format!("no agent on {name}"));
         CommandFailure::NotDone(format!(
             "{who} may open backups: set agent.restore.enabled in the chart's values, and upgrade agents and CRDs that \
-             are older than this program; or type `lifeboat backup open` on a master and say --opened here"
+             are older than this program; or run `lifeboat backup open` on a master, and use --opened here"
         ))
     })
 }
@@ -170,7 +170,8 @@ async fn agent_on(cluster: &ClusterConnection, node: &str) -> Result<String, Com
         runs && is_here && pod.metadata.deletion_timestamp.is_none()
     };
     let found = pods.iter().find(is_there).map(ResourceExt::name_any);
-    found.ok_or_else(|| CommandFailure::NotFound(format!("no agent's pod runs on {node}: say another --master")))
+    found
+        .ok_or_else(|| CommandFailure::NotFound(format!("no agent's pod runs on {node}: choose another with --master")))
 }
 
 /// The way in that the master has, with the port of this machine. Certificates alone are taken over: a kubeconfig can
@@ -185,7 +186,7 @@ fn from_here(there: &Value, port: u16) -> Result<Kubeconfig, CommandFailure> {
         "users": [{"name": name, "user": {"client-certificate-data": user["client-certificate-data"],
             "client-key-data": user["client-key-data"]}}]});
     serde_json::from_value(here)
-        .map_err(|error| CommandFailure::NotDone(format!("the agent's way in is none: {error}")))
+        .map_err(|error| CommandFailure::NotDone(format!("the agent sent a kubeconfig that cannot be used: {error}")))
 }
 
 #[cfg(test)]

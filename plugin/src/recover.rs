@@ -1,14 +1,15 @@
 //! `recover`: objects of an opened backup are created again, with the rights of the person. Shows the plan, and writes
 //! only what was approved.
 
+use lifeboat_decisions::screen::ScreenText;
 use lifeboat_recovery::execution::{RecoveryOutcome, perform_plan};
 use lifeboat_recovery::plan::{RecoveryAction, RecoveryOptions, RecoveryPlan, RecoveryStep, plan_recovery};
-use lifeboat_recovery::screen::plan_screen;
+use lifeboat_recovery::screen::{plan_screen, write_caveats};
 use serde_json::{Value, json};
 
-use crate::cli::{ConnectionArguments, RecoverArguments};
+use crate::cli::{ConnectionArguments, ObjectSelection, RecoverArguments};
 use crate::failure::CommandFailure;
-use crate::kept_backup::keep_backup;
+use crate::kept_backup::{keep_named_backup, keep_opened_backup};
 use crate::opened_backup::OpenedBackups;
 use crate::output::{CommandAnswer, document};
 use crate::progress::{ProgressMoment, ProgressPrinter, notice};
@@ -31,34 +32,20 @@ pub async fn run_recover(
                 .to_owned(),
         ));
     }
-    let backups = OpenedBackups::reach(connection, &mut selection, None).await?;
-    if backups.second.is_some() {
-        return Err(CommandFailure::Usage("objects come back from one backup: say KIND/NAME for them".to_owned()));
-    }
+    let backups = pin_and_open(connection, &mut selection).await?;
     let clusters = backups.connect(connection, &selection).await?;
-    let found = clusters.read(selection.selector.as_deref()).await?;
-    if found.wanted.is_empty() {
-        return Err(CommandFailure::NotFound(
-            "the backup holds nothing of that: `kubectl lifeboat diff` shows what it holds".to_owned(),
-        ));
-    }
+    let found = clusters.read_for_recovery(selection.selector.as_deref()).await?;
     let is_meant = !found.is_of_another_cluster() || connection.context.is_some();
     let options = RecoveryOptions { replaces: replace, binds_volumes: bind_volumes };
-    let mut remarks = found.remarks();
+    let remarks = found.remarks.clone();
     let input = clusters.plan_input(found, options).await;
     let plan = plan_recovery(&input);
-    if !plan.steps.is_empty() || !plan.held.is_empty() {
-        remarks.extend(keep_backup(connection, &backups.first).await);
-    }
     if let Some(format) = output.output {
-        let is_written = |step: &&RecoveryStep| matches!(step.action, RecoveryAction::Create | RecoveryAction::Replace);
-        let items: Vec<&Value> = plan.steps.iter().filter(is_written).map(|step| &step.body).collect();
         // Not among the objects, which go into files.
-        remarks.iter().for_each(|remark| notice(remark));
-        return Ok(CommandAnswer::well(document(
-            format,
-            &json!({"apiVersion": "v1", "kind": "List", "items": items}),
-        )?));
+        printing_caveats(&plan, remarks).lines().for_each(notice);
+        let items: Vec<&Value> = plan.steps.iter().filter(|step| is_printed(step)).map(|step| &step.body).collect();
+        let list = json!({"apiVersion": "v1", "kind": "List", "items": items});
+        return Ok(CommandAnswer::well(document(format, &list)?));
     }
     if !approve || plan.steps.is_empty() {
         let text = plan_screen(&plan, &remarks, width) + ending(&plan);
@@ -66,7 +53,7 @@ pub async fn run_recover(
     }
     if !is_meant {
         return Err(CommandFailure::Usage(
-            "the backup is of another cluster than the one of the current context: say --context to write there"
+            "the backup is of another cluster than your current context: if you mean that, name it with --context"
                 .to_owned(),
         ));
     }
@@ -80,11 +67,53 @@ pub async fn run_recover(
     Ok(answer(&outcome, &plan, &remarks, width))
 }
 
+/// The pin comes first: a large backup takes minutes to open, and its schedule does not wait.
+async fn pin_and_open(
+    connection: &ConnectionArguments,
+    selection: &mut ObjectSelection,
+) -> Result<OpenedBackups, CommandFailure> {
+    let names = selection.clone().take_backups()?;
+    match names.as_slice() {
+        [] => {}
+        [name] => keep_named_backup(connection, name).await,
+        [_, second, ..] => {
+            let words = format!("{second}: name one backup, and write objects as KIND/NAME, such as secret/payment");
+            return Err(CommandFailure::Usage(words));
+        }
+    }
+    let backups = OpenedBackups::reach(connection, selection, None).await?;
+    if names.is_empty() {
+        keep_opened_backup(connection, &backups.first).await;
+    }
+    Ok(backups)
+}
+
+const fn is_printed(step: &RecoveryStep) -> bool {
+    matches!(step.action, RecoveryAction::Create | RecoveryAction::Replace)
+}
+
+/// What the printed objects do not tell.
+fn printing_caveats(plan: &RecoveryPlan, mut remarks: Vec<String>) -> String {
+    for step in plan.steps.iter().filter(|step| !is_printed(step)) {
+        let lacks = if step.action == RecoveryAction::Release { "goes back to its claim" } else { "gets its owners" };
+        remarks.push(format!("{} {lacks} only when you repeat this with --approve instead of -o", step.identity));
+    }
+    let printed = plan.steps.iter().filter(|step| is_printed(step));
+    if printed.clone().any(|step| step.identity.kind.is("", "Secret")) {
+        remarks.push("the output holds the values of Secrets: do not commit it as it is".to_owned());
+    }
+    let mut screen = ScreenText::new(usize::MAX);
+    write_caveats(&mut screen, printed, plan, &remarks);
+    screen.into_text()
+}
+
 fn ending(plan: &RecoveryPlan) -> &'static str {
+    let is_quiet = plan.notes.is_empty() && plan.existing.iter().all(|(_, differs)| !differs);
     match (plan.steps.is_empty(), plan.held.is_empty()) {
-        (true, true) => "\nThere is nothing to do.\n",
-        (true, false) => "\nNothing can be done yet. Once what is said above is over, type the same command again.\n",
-        (false, _) => "\nNothing has come back yet. To do this, type the same command with --approve.\n",
+        (true, true) if is_quiet => "\nThere is nothing to do.\n",
+        (true, true) => "\nThere is nothing to do, except for what is said above.\n",
+        (true, false) => "\nNothing can be done yet. Once the deletion has ended, type the same command again.\n",
+        (false, _) => "\nThis is only the plan. To carry it out, type the same command with --approve.\n",
     }
 }
 
@@ -93,6 +122,36 @@ fn answer(outcome: &RecoveryOutcome, plan: &RecoveryPlan, remarks: &[String], wi
     let is_well = outcome.failures.is_empty() && plan.held.is_empty();
     let rest = if is_well { "" } else { " For the rest, mend what is said above, and type the same command again." };
     let count = if done == 1 { "1 object is".to_owned() } else { format!("{done} objects are") };
-    screen.paragraph(&format!("{count} as in the backup.{rest}"));
+    screen.paragraph(&format!("{count} now as in the backup.{rest}"));
     CommandAnswer { text: screen.into_text(), is_well }
+}
+
+#[cfg(test)]
+mod tests {
+    use lifeboat_recovery::exclusion::ExclusionReason;
+    use lifeboat_recovery::identity::ObjectIdentity;
+
+    use super::*;
+
+    #[test]
+    fn what_the_plan_warns_of_is_also_said_after_the_work_and_beside_printed_objects() {
+        let object = |kind| ObjectIdentity::of_cluster("", kind, "a");
+        let step = |kind, action, notes| RecoveryStep { identity: object(kind), action, body: Value::Null, notes };
+        let plan = RecoveryPlan {
+            steps: vec![
+                step("Secret", RecoveryAction::Create, vec!["EMPTY".to_owned(), "without its owner".to_owned()]),
+                step("PersistentVolume", RecoveryAction::Release, Vec::new()),
+            ],
+            existing: vec![(object("Service"), true)],
+            excluded: vec![(object("Job"), ExclusionReason::Ended)],
+            held: vec![(object("Toy"), "it is still being deleted".to_owned())],
+            notes: Vec::new(),
+        };
+        let outcome = RecoveryOutcome { recovered: 2, failures: Vec::new(), notes: Vec::new() };
+        let (done, beside) = (answer(&outcome, &plan, &[], 200).text, printing_caveats(&plan, Vec::new()));
+        for words in ["EMPTY; without its owner", "leave    Service a", "left out Job a", "wait     Toy a"] {
+            assert!(done.contains(words) && beside.contains(words), "{words}: {done}{beside}");
+        }
+        assert!(beside.contains("values of Secrets") && beside.contains("a goes back to its claim only"), "{beside}");
+    }
 }

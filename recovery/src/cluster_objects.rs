@@ -35,7 +35,7 @@ pub struct ClusterObjects {
 pub struct FoundObjects {
     pub objects: ObjectsByIdentity,
     /// Kinds that could not be read, and why.
-    pub unread: BTreeMap<ObjectKind, String>,
+    pub unread: BTreeMap<ObjectKind, CommandFailure>,
 }
 
 /// Whose objects are read.
@@ -89,6 +89,13 @@ impl ClusterObjects {
         }
     }
 
+    /// This cluster as if it served one kind alone, in this version; nothing where it does not serve that.
+    pub fn narrowed_to(&self, kind: &ObjectKind, version: &str) -> Option<Self> {
+        let mut served = self.served(kind)?.clone();
+        served.read_in(version);
+        (served.version == version).then(|| Self { client: self.client.clone(), kinds: vec![served] })
+    }
+
     /// Reads objects of every kind that lasts.
     ///
     /// # Errors
@@ -116,7 +123,7 @@ impl ClusterObjects {
                 Err(Error::Api(status)) if is_of_no_concern(&status) => {}
                 Err(error @ Error::Api(_)) => {
                     let failure = CommandFailure::of_request(&error, right_to(&kind, "list", scope.namespace()));
-                    found.unread.insert(kind.kind, failure.to_string());
+                    found.unread.insert(kind.kind, failure);
                 }
                 Err(error) => return Err(CommandFailure::Unreachable(with_causes(&error))),
             }
@@ -130,6 +137,19 @@ impl ClusterObjects {
         let scope = ReadScope { namespaces: NamespaceScope::All, with_cluster: true, labels: String::new() };
         let listed = list_kind(&self.client, served, &scope).await;
         listed.map_err(|error| CommandFailure::of_request(&error, right_to(served, "list", None)))
+    }
+
+    /// One object as it is now, if it exists. Asked for as a list: an account may lack the right to `get`.
+    pub async fn read_object(
+        &self,
+        kind: &ServedKind,
+        object: &ObjectIdentity,
+    ) -> Result<Option<Value>, CommandFailure> {
+        let name = object.name.replace('\\', "\\\\").replace(',', "\\,").replace('=', "\\=");
+        let parameters = ListParams::default().fields(&format!("metadata.name={name}"));
+        let listed = list_objects(&self.api(kind, &object.namespace), kind, parameters).await;
+        let right = right_to(kind, "list", Some(object.namespace.clone()));
+        Ok(listed.map_err(|error| CommandFailure::of_request(&error, right))?.pop())
     }
 
     /// The API of a kind, in a namespace or the whole cluster's.
@@ -179,7 +199,14 @@ fn api_of(client: &Client, kind: &ServedKind, namespace: Option<&str>) -> Api<Dy
 
 async fn list_kind(client: &Client, kind: &ServedKind, scope: &ReadScope) -> kube::Result<Vec<Value>> {
     let api = api_of(client, kind, scope.namespace().as_deref());
-    let mut parameters = ListParams::default().limit(PAGE).labels(&scope.labels);
+    list_objects(&api, kind, ListParams::default().limit(PAGE).labels(&scope.labels)).await
+}
+
+async fn list_objects(
+    api: &Api<DynamicObject>,
+    kind: &ServedKind,
+    mut parameters: ListParams,
+) -> kube::Result<Vec<Value>> {
     let mut objects = Vec::new();
     loop {
         let page = api.list(&parameters).await?;

@@ -1,13 +1,13 @@
 //! What differs between two states of an object, without what changes by itself. No I/O.
 
-use lifeboat_crds::label::CONVERSION;
-use serde_json::Value;
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
 
 use super::fields::{mapping_at, remove_empty, remove_field};
 use super::identity::ObjectKind;
+use super::manifest::restore_conversion;
 
-/// Longer values are cut: whoever needs the whole reads the object.
-const LONGEST_VALUE: usize = 60;
 /// Metadata that the API server or a controller sets.
 pub const OF_THE_SERVER: [&str; 7] = [
     "managedFields",
@@ -26,13 +26,13 @@ pub const OF_CONTROLLERS: [&str; 5] = [
     "pv.kubernetes.io/bind-completed",
     "pv.kubernetes.io/bound-by-controller",
 ];
-/// Annotations that repeat the object.
-const REPEATING: [&str; 2] = ["kubectl.kubernetes.io/last-applied-configuration", CONVERSION];
+/// Annotation that repeats the object.
+const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// A field that differs.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct ChangedField {
-    /// Such as `spec.replicas`.
+    /// Such as `spec.containers[web].image`.
     pub path: String,
     /// Before and after, as JSON; nothing for a field that is not there, or that holds a secret.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -44,11 +44,12 @@ pub struct ChangedField {
 /// An object as it is compared.
 pub fn comparable(object: &Value, with_status: bool) -> Value {
     let mut object = object.clone();
+    restore_conversion(&mut object);
     for field in OF_THE_SERVER {
         remove_field(&mut object, &["metadata", field]);
     }
     if let Some(annotations) = mapping_at(&mut object, &["metadata", "annotations"]) {
-        annotations.retain(|name, _| ![&OF_CONTROLLERS[..], &REPEATING].concat().contains(&name.as_str()));
+        annotations.retain(|name, _| name != LAST_APPLIED && !OF_CONTROLLERS.contains(&name.as_str()));
     }
     remove_empty(&mut object, &["metadata", "annotations"]);
     for owner in object["metadata"].get_mut("ownerReferences").and_then(Value::as_array_mut).into_iter().flatten() {
@@ -71,7 +72,9 @@ pub fn changed_fields(kind: &ObjectKind, before: &Value, after: &Value, with_sta
     let mut changed = Vec::new();
     collect_changes("", &comparable(before, with_status), &comparable(after, with_status), &mut changed);
     if kind.is("", "Secret") {
-        for field in changed.iter_mut().filter(|field| !field.path.starts_with("metadata.")) {
+        // Tools keep copies of a whole Secret in its annotations.
+        let is_secret = |path: &str| !path.starts_with("metadata.") || path.starts_with("metadata.annotations");
+        for field in changed.iter_mut().filter(|field| is_secret(&field.path)) {
             (field.before, field.after) = (None, None);
         }
     }
@@ -79,18 +82,49 @@ pub fn changed_fields(kind: &ObjectKind, before: &Value, after: &Value, with_sta
 }
 
 fn collect_changes(path: &str, before: &Value, after: &Value, changed: &mut Vec<ChangedField>) {
-    if before == after {
-        return;
+    match (before, after) {
+        _ if before == after => {}
+        (Value::Object(old), Value::Object(new)) => {
+            for name in old.keys().chain(new.keys().filter(|name| !old.contains_key(*name))) {
+                collect_changes(&join(path, name), &before[name], &after[name], changed);
+            }
+        }
+        (Value::Array(old), Value::Array(new)) => collect_list_changes(path, old, new, changed),
+        _ => changed.push(whole_change(path, before, after)),
     }
-    let (Value::Object(old), Value::Object(new)) = (before, after) else {
-        changed.push(ChangedField { path: path.to_owned(), before: shown(before), after: shown(after) });
-        return;
-    };
-    let added = new.keys().filter(|name| !old.contains_key(*name));
-    for name in old.keys().chain(added) {
-        let field = |object: &serde_json::Map<String, Value>| object.get(name).cloned().unwrap_or(Value::Null);
-        collect_changes(&join(path, name), &field(old), &field(new), changed);
+}
+
+/// Items are matched by their names; those without by their places, as long as none came or went.
+fn collect_list_changes(path: &str, old: &[Value], new: &[Value], changed: &mut Vec<ChangedField>) {
+    if let (Some(old_names), Some(new_names)) = (names_of(old), names_of(new)) {
+        let item = |items: &[Value], name: &str| items.iter().find(|item| item["name"] == name).cloned();
+        for name in old_names.iter().chain(new_names.iter().filter(|name| !old_names.contains(name))) {
+            let [before, after] = [old, new].map(|items| item(items, name).unwrap_or_default());
+            collect_changes(&format!("{path}[{name}]"), &before, &after, changed);
+        }
+        // Init containers run in their order, and variables refer to earlier ones.
+        let old_order = old_names.iter().filter(|name| new_names.contains(name));
+        if !old_order.eq(new_names.iter().filter(|name| old_names.contains(name))) {
+            changed.push(whole_change(&format!("{path}[*].name"), &json!(old_names), &json!(new_names)));
+        }
+    } else if old.len() == new.len() {
+        for (place, (before, after)) in old.iter().zip(new).enumerate() {
+            collect_changes(&format!("{path}[{place}]"), before, after, changed);
+        }
+    } else {
+        changed.push(whole_change(path, &json!(old), &json!(new)));
     }
+}
+
+/// The names of a list's items, if each has one of its own.
+fn names_of(items: &[Value]) -> Option<Vec<&str>> {
+    let names: Vec<&str> = items.iter().map(|item| item["name"].as_str()).collect::<Option<_>>()?;
+    (names.iter().collect::<BTreeSet<_>>().len() == names.len()).then_some(names)
+}
+
+fn whole_change(path: &str, before: &Value, after: &Value) -> ChangedField {
+    let [before, after] = [before, after].map(|value| (!value.is_null()).then(|| value.to_string()));
+    ChangedField { path: path.to_owned(), before, after }
 }
 
 /// Names with dots of their own stand in brackets, as in `metadata.labels[app.kubernetes.io/name]`.
@@ -102,22 +136,10 @@ fn join(path: &str, name: &str) -> String {
     }
 }
 
-fn shown(value: &Value) -> Option<String> {
-    if value.is_null() {
-        return None;
-    }
-    let text = value.to_string();
-    let mut shown: String = text.chars().take(LONGEST_VALUE).collect();
-    if shown.len() < text.len() {
-        shown.push('…');
-    }
-    Some(shown)
-}
-
 #[cfg(test)]
 mod tests {
+    use lifeboat_crds::label::CONVERSION;
     use proptest::prelude::*;
-    use serde_json::json;
 
     use super::*;
 
@@ -142,11 +164,40 @@ mod tests {
         assert_eq!(paths(&labelled("a"), &labelled("b")), ["metadata.labels[app.kubernetes.io/name]"]);
     }
 
+    #[test]
+    fn items_of_lists_are_matched_by_name_and_values_are_whole() {
+        let pod = |containers: Value| json!({"spec": {"containers": containers}});
+        let image = |tag: u8| format!("{}:{tag}", "registry/".repeat(20));
+        let before = pod(json!([{"name": "web", "image": image(1), "args": ["a", "b"], "command": ["sh"]}]));
+        let after = pod(json!([{"name": "proxy"}, {"name": "web", "image": image(2), "args": ["a", "c"],
+            "command": ["sh", "-x"]}]));
+        let mut changed = changed_fields(&ObjectKind::new("", "Pod"), &before, &after, false);
+        changed.sort_by(|one, other| one.path.cmp(&other.path));
+        let found: Vec<&str> = changed.iter().map(|field| field.path.trim_start_matches("spec.containers")).collect();
+        assert_eq!(found, ["[proxy]", "[web].args[1]", "[web].command", "[web].image"]);
+        assert_eq!(changed[3].after, Some(json!(image(2)).to_string()));
+        let order = |first: &str, second: &str| pod(json!([{"name": first}, {"name": second}]));
+        assert_eq!(paths(&order("a", "b"), &order("b", "a")), ["spec.containers[*].name"]);
+        assert_eq!(paths(&order("a", "a"), &order("a", "b")), ["spec.containers[1].name"]);
+    }
+
+    #[test]
+    fn a_definition_is_compared_with_the_webhook_that_it_had() {
+        let webhook = |url: &str| json!({"strategy": "Webhook", "webhook": {"url": url}});
+        let copy = json!({"kind": "CustomResourceDefinition", "spec": {"conversion": {"strategy": "None"}},
+            "metadata": {"annotations": {CONVERSION: webhook("a").to_string()}}});
+        let living =
+            |url| json!({"kind": "CustomResourceDefinition", "metadata": {}, "spec": {"conversion": webhook(url)}});
+        assert!(paths(&copy, &living("a")).is_empty());
+        assert_eq!(paths(&copy, &living("b")), ["spec.conversion.webhook.url"]);
+    }
+
     proptest! {
         #[test]
         fn no_value_of_a_secret_is_shown(old in "[a-z]{12}", new in "[A-Z]{12}", key in "[a-z.]{1,8}") {
             let secret = |value: &str| json!({"metadata": {"name": "s", "annotations": {
-                "kubectl.kubernetes.io/last-applied-configuration": value}}, "data": {key.clone(): value},
+                "kubectl.kubernetes.io/last-applied-configuration": value, "kapp.k14s.io/original": value}},
+                    "data": {key.clone(): value},
                     "stringData": value});
             let changed = changed_fields(&ObjectKind::new("", "Secret"), &secret(&old), &secret(&new), true);
             let text = serde_json::to_string(&changed).unwrap();

@@ -47,6 +47,8 @@ pub enum ExclusionReason {
     StaticPod,
     /// Kubernetes has it in every namespace.
     Always,
+    /// A Job or pod of its name exists, and Kubernetes does not let the difference be changed.
+    Immutable,
     /// Another object's controller makes it.
     MadeBy(String),
 }
@@ -54,13 +56,14 @@ pub enum ExclusionReason {
 impl std::fmt::Display for ExclusionReason {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
-            Self::OfTheMoment => "it tells of a moment that is over",
-            Self::OfLifeboat => "agents write it themselves, and a restore would begin anew",
+            Self::OfTheMoment => "it describes the running cluster, and is out of date",
+            Self::OfLifeboat => "Lifeboat finds its backups by itself, and old restores must not run again",
             Self::Deleted => "it was being deleted when the backup was made",
             Self::Ended => "it had ended, and would run again",
-            Self::Token => "its token is good no more: make a new one",
-            Self::StaticPod => "its kubelet makes it",
-            Self::Always => "Kubernetes makes it in every namespace",
+            Self::Token => "its token is no longer valid; create a new one",
+            Self::StaticPod => "it is a static pod, which its kubelet creates",
+            Self::Always => "Kubernetes creates it in every namespace",
+            Self::Immutable => "it exists, and differs in fields that cannot be replaced; delete it first",
             Self::MadeBy(owner) => return write!(f, "{owner} makes it"),
         })
     }

@@ -86,7 +86,7 @@ impl CommandFailure {
     fn of_status(status: &Status, right: AccessRight) -> Self {
         let Status { message, code, .. } = status;
         // A policy or a webhook forbids things, too, and has words of its own.
-        if *code == 403 && message.contains(" cannot ") {
+        if *code == 403 && message.contains("\" cannot ") && message.contains(" resource \"") {
             return Self::MissingRight(right);
         }
         match code {
@@ -142,6 +142,8 @@ mod tests {
         );
         let policy = "ValidatingAdmissionPolicy 'x' denied request: user jo may not set spec.approval";
         assert_eq!(of(policy, 403), CommandFailure::Refused(policy.to_owned()));
+        let webhook = r#"admission webhook "strict" denied the request: images cannot be latest"#;
+        assert_eq!(of(webhook, 403), CommandFailure::Refused(webhook.to_owned()));
         assert!(matches!(of("", 404), CommandFailure::NotFound(_)));
         assert!(of("Unauthorized", 401).to_string().contains("log in"));
         assert_eq!(of("", 500), CommandFailure::Refused("HTTP 500".to_owned()));

@@ -6,6 +6,7 @@
 
 pub mod cluster_objects;
 pub mod comparison;
+pub mod difference;
 pub mod exclusion;
 pub mod execution;
 pub mod failure;
@@ -16,6 +17,7 @@ mod needs;
 mod order;
 pub mod owners;
 pub mod plan;
+mod replacement;
 pub mod screen;
 pub mod selection;
 pub mod two_clusters;

@@ -11,7 +11,7 @@ use super::fields::{list_at, mapping_at, remove_empty, remove_field, text_at};
 use super::identity::{ObjectIdentity, ObjectKind};
 
 /// What a Job's controller puts on its pods, and by which it finds them.
-const LABELS_OF_JOBS: [&str; 4] =
+pub(crate) const LABELS_OF_JOBS: [&str; 4] =
     ["controller-uid", "batch.kubernetes.io/controller-uid", "job-name", "batch.kubernetes.io/job-name"];
 
 /// Addresses and ports that Services of the living cluster have.
@@ -32,6 +32,27 @@ impl TakenByServices {
         }
         taken.addresses.remove("None");
         taken
+    }
+
+    /// Those of a Service for which the API server refuses it. Its message names the first that is taken.
+    pub fn of_refusal(service: &Value, message: &str) -> Self {
+        if !message.contains("already allocated") {
+            return Self::default();
+        }
+        let words = message.split([' ', '"']);
+        let words: BTreeSet<&str> = words.map(|word| word.strip_suffix(':').unwrap_or(word)).collect();
+        let mut taken = Self::of([service].into_iter());
+        taken.addresses.retain(|address| words.contains(address.as_str()));
+        taken.node_ports.retain(|port| words.contains(port.to_string().as_str()));
+        taken
+    }
+
+    /// What a person should know of a Service that loses these; nothing where it has none of them.
+    pub fn notes_on(&self, service: &Value) -> Vec<String> {
+        let own = Self::of([service].into_iter());
+        let addresses = own.addresses.intersection(&self.addresses).map(|address| ("cluster IP", address.clone()));
+        let ports = own.node_ports.intersection(&self.node_ports).map(|port| ("node port", port.to_string()));
+        addresses.chain(ports).map(|(what, old)| format!("gets a new {what}: another Service has {old} now")).collect()
     }
 }
 
@@ -55,9 +76,9 @@ pub fn manifest_of(object: &Value, taken: &TakenByServices) -> Value {
             remove_field(&mut object, &["spec", "claimRef", "resourceVersion"]);
         }
         ("batch", "Job") => forget_controller(&mut object),
-        ("apiextensions.k8s.io", "CustomResourceDefinition") => restore_conversion(&mut object),
         _ => {}
     }
+    restore_conversion(&mut object);
     // Some custom resources have no subresource for it, and take it as they take the rest.
     if identity.kind.is_built_in() {
         remove_field(&mut object, &["status"]);
@@ -67,8 +88,8 @@ pub fn manifest_of(object: &Value, taken: &TakenByServices) -> Value {
 }
 
 /// Without the addresses and ports that another Service has got meanwhile.
-fn free_taken(service: &mut Value, taken: &TakenByServices) {
-    if taken.addresses.contains(text_at(service, &["spec", "clusterIP"])) {
+pub(crate) fn free_taken(service: &mut Value, taken: &TakenByServices) {
+    if !TakenByServices::of([&*service].into_iter()).addresses.is_disjoint(&taken.addresses) {
         remove_field(service, &["spec", "clusterIP"]);
         remove_field(service, &["spec", "clusterIPs"]);
     }
@@ -128,7 +149,18 @@ pub fn stored_version(definition: &Value) -> Option<(ObjectKind, &str)> {
     is_converted.then(|| (kind, text_at(stored, &["name"])))
 }
 
-fn restore_conversion(definition: &mut Value) {
+/// The other versions in which some of them may still lie.
+pub fn older_versions(definition: &Value) -> Vec<(ObjectKind, String)> {
+    let Some((kind, newest)) = stored_version(definition) else { return Vec::new() };
+    let stored = list_at(definition, &["status", "storedVersions"]).iter().filter_map(Value::as_str);
+    stored.filter(|version| *version != newest).map(|version| (kind.clone(), version.to_owned())).collect()
+}
+
+/// Gives a definition the conversion webhook back that was taken out of the opened copy.
+pub(crate) fn restore_conversion(definition: &mut Value) {
+    if definition["kind"] != "CustomResourceDefinition" {
+        return;
+    }
     let kept = serde_json::from_str::<Value>(text_at(definition, &["metadata", "annotations", CONVERSION]));
     if let (Ok(conversion), Some(spec)) = (kept, mapping_at(definition, &["spec"])) {
         spec.insert("conversion".to_owned(), conversion);
@@ -156,6 +188,28 @@ mod tests {
         assert_eq!(freed["spec"], json!({"ports": [{"port": 80, "nodePort": 30080}, {"port": 81}]}));
         let headless = json!({"apiVersion": "v1", "kind": "Service", "spec": {"clusterIP": "None"}});
         assert_eq!(manifest_of(&headless, &TakenByServices::of([&headless].into_iter())), headless);
+    }
+
+    #[test]
+    fn a_refusal_frees_what_it_names_and_nothing_else() {
+        let service = json!({"spec": {"clusterIP": "10.96.0.9", "clusterIPs": ["10.96.0.9", "fd00::9"],
+            "healthCheckNodePort": 30082, "ports": [{"nodePort": 30080}, {"nodePort": 30081}]}});
+        for (message, lost) in [
+            (
+                r#"[]string{"10.96.0.9"}: failed to allocate IP 10.96.0.9: provided IP is already allocated"#,
+                "10.96.0.9",
+            ),
+            ("failed to allocate IP fd00::9: provided IP is already allocated", "fd00::9"),
+            ("spec.ports[1].nodePort: Invalid value: 30081: provided port is already allocated", "30081"),
+            ("failed to allocate requested HealthCheck NodePort 30082: provided port is already allocated", "30082"),
+        ] {
+            let taken = TakenByServices::of_refusal(&service, message);
+            let (notes, mut freed) = (taken.notes_on(&service), service.clone());
+            assert!(notes.len() == 1 && notes[0].contains(lost), "{notes:?}");
+            free_taken(&mut freed, &taken);
+            assert!(!freed.to_string().contains(lost) && freed.to_string().contains("30080"), "{freed}");
+        }
+        assert_eq!(TakenByServices::of_refusal(&service, "port 30080 is not allowed"), TakenByServices::default());
     }
 
     #[test]

@@ -75,7 +75,9 @@ pub fn adoption<'u>(object: &Value, uid_of: impl Fn(&ObjectIdentity) -> Option<&
         return None;
     }
     let present = list_at(object, &["metadata", "ownerReferences"]);
-    let owners: Vec<Value> = present.iter().cloned().chain(resolved.living).collect();
+    // A controller may have taken its object back by itself.
+    let new = resolved.living.into_iter().filter(|owner| present.iter().all(|known| known["uid"] != owner["uid"]));
+    let owners: Vec<Value> = present.iter().cloned().chain(new).collect();
     let left = (!resolved.awaited.is_empty()).then(|| Value::Array(resolved.awaited).to_string());
     Some(json!({"metadata": {
         // Whoever changed them meanwhile is not overruled.
@@ -114,5 +116,7 @@ mod tests {
         assert_eq!(patch["metadata"]["ownerReferences"][1]["uid"], "new");
         assert_eq!(patch["metadata"]["ownerReferences"][0]["name"], "other");
         assert!(patch["metadata"]["annotations"][AWAITED_OWNERS].is_null());
+        let patch = adoption(&object, |_| Some("1")).unwrap();
+        assert_eq!(list_at(&patch, &["metadata", "ownerReferences"]).len(), 1, "an owner is named twice");
     }
 }

@@ -10,12 +10,13 @@ use serde_json::{Value, json};
 
 use super::comparison::comparable;
 use super::exclusion::{ExclusionReason, exclusion_of};
-use super::fields::{list_at, remove_field, set_field, text_at};
+use super::fields::{list_at, remove_field, text_at};
 use super::identity::{ObjectIdentity, ObjectKind};
 use super::manifest::{TakenByServices, manifest_of};
 use super::needs::needs_of;
 use super::order::rank_of;
 use super::owners::{AWAITED_OWNERS, awaited_owners, resolve_owners};
+use super::replacement::{RECLAIM_POLICY, differs_for_good, replacement, would_lose_data};
 use super::volumes::{VolumeFate, decide_volume};
 
 /// Objects by who they are.
@@ -106,7 +107,7 @@ pub fn plan_recovery(input: &RecoveryInput) -> RecoveryPlan {
     for identity in &created {
         let step = creation(input, identity, &created, &taken);
         if !awaited_owners(&step.body).is_empty() {
-            plan.steps.push(adoption_step(identity));
+            plan.steps.push(adoption_step(identity, Vec::new()));
         }
         plan.steps.push(step);
     }
@@ -145,7 +146,7 @@ fn with_needs(input: &RecoveryInput) -> BTreeSet<ObjectIdentity> {
 
 /// A volume that is deleted with its claim is not there, whatever object says so.
 fn outlives_its_object(object: &Value) -> bool {
-    let policy = text_at(object, &["spec", "persistentVolumeReclaimPolicy"]);
+    let policy = text_at(object, RECLAIM_POLICY);
     !ObjectIdentity::of(object).kind.is("", "PersistentVolume") || policy == "Retain"
 }
 
@@ -212,20 +213,20 @@ fn creation(
         body["metadata"]["annotations"][AWAITED_OWNERS] = json!(Value::Array(owners.awaited).to_string());
     }
     if !owners.gone.is_empty() {
-        notes.push(format!("without its owner {}, which is gone", owners.gone.join(", ")));
+        notes.push(format!("comes back without its owner {}, which is gone", owners.gone.join(", ")));
     }
-    if identity.kind.is("", "Service") && body["spec"] != object["spec"] {
-        notes.push("with another address or port: what it had is taken".to_owned());
+    if identity.kind.is("", "Service") {
+        notes.extend(taken.notes_on(object));
     }
     if !input.wanted.contains(identity) {
-        notes.push("needed by others".to_owned());
+        notes.push("needed by others that come back".to_owned());
     }
     RecoveryStep { identity: identity.clone(), action: RecoveryAction::Create, body, notes }
 }
 
 /// What there is to change is known once the owners live.
-fn adoption_step(identity: &ObjectIdentity) -> RecoveryStep {
-    RecoveryStep { identity: identity.clone(), action: RecoveryAction::Adopt, body: Value::Null, notes: Vec::new() }
+fn adoption_step(identity: &ObjectIdentity, notes: Vec<String>) -> RecoveryStep {
+    RecoveryStep { identity: identity.clone(), action: RecoveryAction::Adopt, body: Value::Null, notes }
 }
 
 fn look_at_existing(
@@ -236,45 +237,25 @@ fn look_at_existing(
 ) {
     let awaited = json!({"metadata": {"namespace": identity.namespace, "ownerReferences": awaited_owners(living)}});
     let owners = resolve_owners(&awaited, |owner| living_uid(&input.living, owner), |owner| created.contains(owner));
-    if !owners.living.is_empty() || !owners.awaited.is_empty() {
-        plan.steps.push(adoption_step(identity));
+    let name = |owner: &Value| format!("{} {}", text_at(owner, &["kind"]), text_at(owner, &["name"]));
+    let names: Vec<String> = owners.living.iter().chain(&owners.awaited).map(name).collect();
+    if !names.is_empty() {
+        plan.steps.push(adoption_step(identity, vec![format!("gets its owner {} back", names.join(", "))]));
+    }
+    if would_lose_data(object, living) {
+        let words = "its reclaim policy stays Retain: no claim has it, so that of the backup would destroy its data";
+        plan.notes.push((identity.clone(), words.to_owned()));
     }
     let body = replacement(object, living);
     let differs = comparable(&body, false) != comparable(living, false);
     if differs && input.options.replaces {
         let (identity, action) = (identity.clone(), RecoveryAction::Replace);
         plan.steps.push(RecoveryStep { identity, action, body, notes: Vec::new() });
+    } else if differs_for_good(object, &body) {
+        plan.excluded.push((identity.clone(), ExclusionReason::Immutable));
     } else {
         plan.existing.push((identity.clone(), differs));
     }
-}
-
-/// A living object as it was. It stays itself: with the owners, address and volume that it has today.
-fn replacement(object: &Value, living: &Value) -> Value {
-    let kind = ObjectIdentity::of(object).kind;
-    // Nothing of them can be changed that a backup could give back.
-    if kind.is("batch", "Job") || kind.is("", "Pod") || kind.is("", "Namespace") || kind.is("", "PersistentVolume") {
-        return living.clone();
-    }
-    let mut body = manifest_of(object, &TakenByServices::default());
-    let kept = [
-        &["metadata", "uid"][..],
-        &["metadata", "resourceVersion"],
-        &["metadata", "ownerReferences"],
-        &["metadata", "annotations", AWAITED_OWNERS],
-        &["spec", "clusterIP"],
-        &["spec", "clusterIPs"],
-        &["spec", "volumeName"],
-        &["secrets"],
-        &["apiVersion"],
-    ];
-    for path in kept {
-        match path.iter().try_fold(living, |value, field| value.get(*field)) {
-            Some(value) => set_field(&mut body, path, value.clone()),
-            None => remove_field(&mut body, path),
-        }
-    }
-    body
 }
 
 fn look_at_volume(
@@ -284,38 +265,62 @@ fn look_at_volume(
     plan: &mut RecoveryPlan,
 ) {
     let Some(object) = input.backup.get(claim) else { return };
-    let volume = ObjectIdentity::of_cluster("", "PersistentVolume", text_at(object, &["spec", "volumeName"]));
-    if volume.name.is_empty() || input.unread.contains(&volume.kind) {
+    let name = text_at(object, &["spec", "volumeName"]);
+    let (volume, living) = (ObjectIdentity::of_cluster("", "PersistentVolume", name), input.living.get(claim));
+    let today = living.map_or("", |claim| text_at(claim, &["spec", "volumeName"]));
+    if name.is_empty() {
         return;
     }
-    let today = input.living.get(claim).map_or("", |claim| text_at(claim, &["spec", "volumeName"]));
-    if !today.is_empty() && today != volume.name {
-        let words = format!("it has another volume now, {today}, without the data of {}", volume.name);
-        plan.notes.push((claim.clone(), words));
+    if !today.is_empty() && today != name {
+        plan.notes.push((claim.clone(), format!("it has another volume now, {today}, without the data of {name}")));
         return;
     }
-    let fate = decide_volume(claim, input.living.get(claim), input.living.get(&volume), created.contains(&volume));
     let creation = plan.steps.iter_mut().find(|step| step.identity == *claim && step.action == RecoveryAction::Create);
-    match (fate, creation) {
-        (VolumeFate::Bound, _) | (VolumeFate::Gone | VolumeFate::Taken, None) => {}
-        (VolumeFate::Released, _) if input.options.binds_volumes => plan.steps.push(RecoveryStep {
+    let is_bound = living.is_some_and(|claim| text_at(claim, &["status", "phase"]) == "Bound");
+    let is_waiting = today == name && !is_bound;
+    let loss = if input.unread.contains(&volume.kind) {
+        // Then all that is known is what the backup says would become of it.
+        let goes_with_claim = input.backup.get(&volume).is_some_and(|volume| !outlives_its_object(volume));
+        if !goes_with_claim || creation.is_none() {
+            let words = format!(
+                "it asks for its volume {name}, and may stay Pending: repeat this with the right to list \
+                 persistentvolumes to learn whether that still exists"
+            );
+            plan.notes.extend((creation.is_some() || is_waiting).then(|| (claim.clone(), words)));
+            return;
+        }
+        "was set to be deleted with it"
+    } else {
+        match decide_volume(claim, living, input.living.get(&volume), created.contains(&volume)) {
+            VolumeFate::Bound => return,
+            VolumeFate::Released => return offer_volume(input.options, claim, volume, plan),
+            VolumeFate::Gone => "is gone",
+            VolumeFate::Taken => "belongs to another claim now",
+        }
+    };
+    if let Some(step) = creation {
+        remove_field(&mut step.body, &["spec", "volumeName"]);
+        step.notes.push(format!("EMPTY: its volume {name} {loss}, and the files on a volume are in no backup of etcd"));
+    } else if is_waiting {
+        let words = format!(
+            "it waits in vain for its volume {name}, which {loss}: delete the claim and repeat this to get an EMPTY one"
+        );
+        plan.notes.push((claim.clone(), words));
+    }
+}
+
+/// A volume that outlived its claim goes to the new one if a person says so.
+fn offer_volume(options: RecoveryOptions, claim: &ObjectIdentity, volume: ObjectIdentity, plan: &mut RecoveryPlan) {
+    if options.binds_volumes {
+        plan.steps.push(RecoveryStep {
             identity: volume,
             action: RecoveryAction::Release,
             body: json!({"spec": {"claimRef": {"uid": null, "resourceVersion": null}}}),
-            notes: vec![format!("{claim} has it again, with its data")],
-        }),
-        (VolumeFate::Released, _) => plan.notes.push((
-            claim.clone(),
-            format!(
-                "its volume {} is still there, and the claim waits for it: --bind-volumes gives it back",
-                volume.name
-            ),
-        )),
-        (fate @ (VolumeFate::Gone | VolumeFate::Taken), Some(step)) => {
-            remove_field(&mut step.body, &["spec", "volumeName"]);
-            let why = if fate == VolumeFate::Gone { "is gone" } else { "is another claim's now" };
-            step.notes.push(format!("EMPTY: its volume {} {why}, and its data is not in this backup", volume.name));
-        }
+            notes: vec![format!("its claimRef loses the old uid, so that {claim} gets it back with its data")],
+        });
+    } else {
+        let words = format!("it stays Pending, though its volume {} is still there", volume.name);
+        plan.notes.push((claim.clone(), format!("{words}: --bind-volumes gives it back with its data")));
     }
 }
 

@@ -231,3 +231,77 @@ fn a_claim_without_its_volume_says_that_it_is_empty() {
     let step = &plan_recovery(&input).steps[0];
     assert!(step.notes[0].starts_with("EMPTY: ") && step.body["spec"].get("volumeName").is_none(), "{step:?}");
 }
+
+/// The plan for the first object of a backup.
+fn plan_of(backup: &[&Value], living: &[&Value], change: impl FnOnce(&mut RecoveryInput)) -> RecoveryPlan {
+    let objects = |objects: &[&Value]| by_identity(objects.iter().copied().cloned());
+    let wanted = [ObjectIdentity::of(backup[0])].into();
+    let mut input = RecoveryInput { wanted, backup: objects(backup), living: objects(living), ..Default::default() };
+    change(&mut input);
+    plan_recovery(&input)
+}
+
+fn with(mut object: Value, path: &[&str], value: Value) -> Value {
+    crate::fields::set_field(&mut object, path, value);
+    object
+}
+
+#[test]
+fn what_can_be_changed_of_namespaces_volumes_jobs_and_pods_is_given_back() {
+    let volume = with(object("v1", "PersistentVolume", "", "a"), RECLAIM_POLICY, json!("Delete"));
+    let job = with(object("batch/v1", "Job", "shop", "a"), &["metadata", "labels", "controller-uid"], json!("2"));
+    for (today, path, value) in [
+        (object("v1", "Namespace", "", "shop"), &["metadata", "labels", "team"][..], json!("toys")),
+        (object("v1", "Pod", "shop", "a"), &["metadata", "labels", "app"], json!("web")),
+        (volume, RECLAIM_POLICY, json!("Retain")),
+        (job, &["spec", "suspend"], json!(true)),
+    ] {
+        let before = with(today.clone(), path, value);
+        assert_eq!(plan_of(&[&before], &[&today], |_| {}).existing, [(ObjectIdentity::of(&today), true)]);
+        assert_eq!(plan_of(&[&before], &[&today], |input| input.options.replaces = true).steps[0].body, before);
+    }
+}
+
+#[test]
+fn a_job_that_cannot_be_made_as_it_was_does_not_count_as_unchanged() {
+    let job = |image| with(object("batch/v1", "Job", "shop", "a"), &["spec", "template", "image"], json!(image));
+    let plan = plan_of(&[&job("old")], &[&job("new")], |input| input.options.replaces = true);
+    assert!(plan.steps.is_empty() && plan.existing.is_empty(), "{plan:?}");
+    assert_eq!(plan.excluded[0].1, ExclusionReason::Immutable);
+}
+
+#[test]
+fn a_volume_that_somebody_saved_is_not_deleted_by_its_old_policy() {
+    let volume = |policy| with(object("v1", "PersistentVolume", "", "a"), RECLAIM_POLICY, json!(policy));
+    let plan = |phase| {
+        let today = with(volume("Retain"), &["status", "phase"], json!(phase));
+        plan_of(&[&volume("Delete")], &[&today], |input| input.options.replaces = true)
+    };
+    assert!(plan("Released").steps.is_empty() && plan("Released").notes[0].1.contains("stays Retain"));
+    assert_eq!(text_at(&plan("Bound").steps[0].body, RECLAIM_POLICY), "Delete");
+}
+
+#[test]
+fn no_claim_waits_for_its_volume_without_a_word() {
+    let claim = with(object("v1", "PersistentVolumeClaim", "shop", "data"), &["spec", "volumeName"], json!("a"));
+    let volume = |policy| with(object("v1", "PersistentVolume", "", "a"), RECLAIM_POLICY, json!(policy));
+    let unseen = |input: &mut RecoveryInput| input.unread = [ObjectKind::new("", "PersistentVolume")].into();
+    let step = &plan_of(&[&claim, &volume("Delete")], &[], unseen).steps[0];
+    assert!(step.notes[0].starts_with("EMPTY: ") && step.body["spec"].get("volumeName").is_none(), "{step:?}");
+    let plan = plan_of(&[&claim, &volume("Retain")], &[], unseen);
+    assert!(plan.steps[0].body["spec"]["volumeName"] == "a" && plan.notes[0].1.contains("may stay Pending"));
+    let plan = plan_of(&[&claim, &volume("Delete")], &[&claim], |_| {});
+    assert!(plan.notes[0].1.contains("waits in vain for its volume a, which is gone"), "{plan:?}");
+    let bound = with(claim.clone(), &["status", "phase"], json!("Bound"));
+    assert!(plan_of(&[&claim, &volume("Retain")], &[&bound], unseen).notes.is_empty());
+}
+
+#[test]
+fn an_object_that_only_lacks_its_owner_is_in_the_plan() {
+    let owners = json!([{"apiVersion": "v1", "kind": "Secret", "name": "owner"}]).to_string();
+    let before = object("v1", "ConfigMap", "shop", "a");
+    let today = with(before.clone(), &["metadata", "annotations", AWAITED_OWNERS], json!(owners));
+    let plan = plan_of(&[&before], &[&today, &object("v1", "Secret", "shop", "owner")], |_| {});
+    let screen = crate::screen::plan_screen(&plan, &[], 120);
+    assert!(screen.starts_with("update   ConfigMap shop/a: gets its owner Secret owner back\n"), "{screen}");
+}

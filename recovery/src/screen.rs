@@ -3,28 +3,18 @@
 use std::collections::BTreeMap;
 
 use lifeboat_decisions::screen::ScreenText;
-use serde::Serialize;
 
 use super::comparison::ChangedField;
+use super::difference::ObjectDifference;
 use super::exclusion::ExclusionReason;
 use super::identity::ObjectIdentity;
-use super::plan::{RecoveryAction, RecoveryPlan};
+use super::plan::{RecoveryAction, RecoveryPlan, RecoveryStep};
 
 /// Fields of one object that are shown; how many more there are is said.
 const MOST_FIELDS: usize = 8;
-
-/// What became of an object since the backup.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[serde(tag = "change")]
-pub enum ObjectDifference {
-    /// It came later.
-    Added,
-    /// It is gone.
-    Deleted,
-    Changed {
-        fields: Vec<ChangedField>,
-    },
-}
+/// Characters of a value that are shown, and how many of them stand before the first that differs.
+const LONGEST_VALUE: usize = 100;
+const BEFORE_DIFFERENCE: usize = 40;
 
 /// Differences between a backup and what came later.
 pub fn difference_screen(
@@ -44,7 +34,7 @@ pub fn difference_screen(
                 screen.item("changed  ", &identity.to_string());
                 fields.iter().take(MOST_FIELDS).for_each(|field| screen.item("           ", &field_words(field)));
                 if let Some(more) = fields.len().checked_sub(MOST_FIELDS).filter(|more| *more > 0) {
-                    screen.item("           ", &format!("and {more} more fields"));
+                    screen.item("           ", &format!("and {more} more fields: -o yaml shows all"));
                 }
             }
         }
@@ -56,43 +46,77 @@ pub fn difference_screen(
 fn field_words(ChangedField { path, before, after }: &ChangedField) -> String {
     match (before, after) {
         (None, None) => format!("{path} differs"),
-        (None, Some(after)) => format!("{path}: {after} was added"),
-        (Some(before), None) => format!("{path}: {before} is gone"),
-        (Some(before), Some(after)) => format!("{path}: {before} -> {after}"),
+        (None, Some(after)) => format!("{path}: {} was added", excerpt(after, 0)),
+        (Some(before), None) => format!("{path}: {} was removed", excerpt(before, 0)),
+        (Some(before), Some(after)) => {
+            // A screen shows any number of blanks as one.
+            let is_of_blanks = before.split_whitespace().eq(after.split_whitespace());
+            let [before, after] = [before, after].map(|text| text.replace(' ', if is_of_blanks { "␣" } else { " " }));
+            let same = before.chars().zip(after.chars()).take_while(|(one, other)| one == other).count();
+            let is_long = before.chars().count().max(after.chars().count()) > LONGEST_VALUE;
+            let start = if is_long { same.saturating_sub(BEFORE_DIFFERENCE) } else { 0 };
+            format!("{path}: {} -> {}", excerpt(&before, start), excerpt(&after, start))
+        }
     }
 }
 
-/// A plan, or what was done of it.
+fn excerpt(text: &str, start: usize) -> String {
+    let mut rest = text.chars().skip(start);
+    let shown: String = rest.by_ref().take(LONGEST_VALUE).collect();
+    let mark = |is_cut| if is_cut { "…" } else { "" };
+    format!("{}{shown}{}", mark(start > 0), mark(rest.next().is_some()))
+}
+
+/// What would be done, and what would not.
 pub fn plan_screen(plan: &RecoveryPlan, remarks: &[String], width: usize) -> String {
-    let RecoveryPlan { steps, existing, excluded, held, notes } = plan;
     let mut screen = ScreenText::new(width);
-    for step in steps.iter().filter(|step| step.action != RecoveryAction::Adopt) {
+    for step in &plan.steps {
         let action = match step.action {
-            RecoveryAction::Create | RecoveryAction::Adopt => "create   ",
+            RecoveryAction::Create => "create   ",
             RecoveryAction::Replace => "replace  ",
-            RecoveryAction::Release => "release  ",
+            RecoveryAction::Release => "bind     ",
+            // It is a part of the object's creation.
+            RecoveryAction::Adopt if step.notes.is_empty() => continue,
+            RecoveryAction::Adopt => "update   ",
         };
-        let words: Vec<String> = std::iter::once(step.identity.to_string()).chain(step.notes.iter().cloned()).collect();
-        screen.item(action, &words.join(": "));
+        screen.item(action, &step_words(step));
     }
-    let differing: Vec<&ObjectIdentity> =
-        existing.iter().filter(|(_, differs)| *differs).map(|(identity, _)| identity).collect();
-    for identity in &differing {
-        screen.item("leave    ", &format!("{identity}: it exists, and differs: --replace makes it as it was"));
+    write_rest(&mut screen, plan, remarks);
+    screen.into_text()
+}
+
+/// What a person must know where the steps themselves are not shown: of these steps, and of all that is no step.
+pub fn write_caveats<'s>(
+    screen: &mut ScreenText,
+    steps: impl Iterator<Item = &'s RecoveryStep>,
+    plan: &RecoveryPlan,
+    remarks: &[String],
+) {
+    steps.filter(|step| !step.notes.is_empty()).for_each(|step| screen.item("! ", &step_words(step)));
+    write_rest(screen, plan, remarks);
+}
+
+fn step_words(RecoveryStep { identity, notes, .. }: &RecoveryStep) -> String {
+    if notes.is_empty() { identity.to_string() } else { format!("{identity}: {}", notes.join("; ")) }
+}
+
+fn write_rest(screen: &mut ScreenText, plan: &RecoveryPlan, remarks: &[String]) {
+    let RecoveryPlan { steps: _, existing, excluded, held, notes } = plan;
+    for (identity, _) in existing.iter().filter(|(_, differs)| *differs) {
+        screen
+            .item("leave    ", &format!("{identity}: it exists, and differs from the backup: --replace overwrites it"));
     }
     held.iter().for_each(|(identity, words)| screen.item("wait     ", &format!("{identity}: {words}")));
-    for (identity, words) in notes {
-        screen.item("! ", &format!("{identity}: {words}"));
-    }
+    notes.iter().for_each(|(identity, words)| screen.item("! ", &format!("{identity}: {words}")));
     remarks.iter().for_each(|remark| screen.item("! ", remark));
-    let as_it_was = existing.len() - differing.len();
-    if as_it_was > 0 {
-        screen.paragraph(&format!("{as_it_was} more exist as they were."));
-    }
     for (reason, identities) in by_reason(excluded) {
         screen.item("left out ", &format!("{}: {reason}", identities.join(", ")));
     }
-    screen.into_text()
+    match existing.iter().filter(|(_, differs)| !differs).count() {
+        0 => {}
+        1 => screen.paragraph("1 object is still there, unchanged."),
+        count => screen.paragraph(&format!("{count} objects are still there, unchanged.")),
+    }
 }
 
 /// Objects that are left out for the same reason stand in one line; those of controllers are many, and are counted.
@@ -112,7 +136,7 @@ fn by_reason(excluded: &[(ObjectIdentity, ExclusionReason)]) -> Vec<(String, Vec
     }
     if !made.is_empty() {
         let counts = made.into_iter().map(|(kind, count)| format!("{count} {kind}")).collect();
-        lines.push(("their controllers make them anew".to_owned(), counts));
+        lines.push(("their controllers create them again".to_owned(), counts));
     }
     lines
 }
@@ -122,7 +146,6 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::plan::RecoveryStep;
 
     fn identity(kind: &str, name: &str) -> ObjectIdentity {
         ObjectIdentity::of(&json!({"apiVersion": "v1", "kind": kind, "metadata": {"namespace": "shop", "name": name}}))
@@ -172,12 +195,23 @@ mod tests {
             plan_screen(&plan, &[], 120),
             "\
 create   ConfigMap shop/web: without its owner Toy a, which is gone
-leave    Secret shop/a: it exists, and differs: --replace makes it as it was
+leave    Secret shop/a: it exists, and differs from the backup: --replace overwrites it
 wait     Toy shop/bear: it is still being deleted
-1 more exist as they were.
 left out Job shop/x, Job shop/y: it had ended, and would run again
-left out 2 Pod: their controllers make them anew
+left out 2 Pod: their controllers create them again
+1 object is still there, unchanged.
 "
         );
+    }
+
+    #[test]
+    fn the_two_sides_of_a_change_never_look_the_same() {
+        let words = |before: &str, after: &str| {
+            field_words(&ChangedField { path: "a".into(), before: Some(before.into()), after: Some(after.into()) })
+        };
+        let long = |middle: &str| format!("{0}{middle}{0}", "ü".repeat(500));
+        let shown = words(&long("old"), &long("new"));
+        assert!(shown.contains("üoldü") && shown.contains("ünewü") && shown.chars().count() < 220, "{shown}");
+        assert_eq!(words("b c", "b  c"), "a: b␣c -> b␣␣c");
     }
 }

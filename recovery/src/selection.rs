@@ -51,7 +51,7 @@ pub fn parse_object(text: &str, namespace: &str, kinds: &[ServedKind]) -> Result
         called.retain(|kind| kind.kind.is_built_in());
     }
     match called.as_slice() {
-        [] => Err(format!("{text}: the backup knows no kind {word}")),
+        [] => Err(format!("{text}: there is no kind {word}: `kubectl api-resources` lists the kinds")),
         [kind] => Ok(ObjectIdentity {
             kind: kind.kind.clone(),
             namespace: if kind.is_namespaced { namespace.to_owned() } else { String::new() },

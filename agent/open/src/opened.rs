@@ -65,8 +65,8 @@ pub struct OpenRequest {
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     #[error(
-        "no network can be made for the backup alone ({0}), and in this host's own it could call what it names: run \
-         this as root, in a container with CAP_SYS_ADMIN"
+        "a backup is opened in a network namespace of its own, and none can be made ({0}): run this as root; a \
+         container needs CAP_SYS_ADMIN"
     )]
     Network(io::Error),
     #[error(transparent)]
@@ -75,16 +75,16 @@ pub enum OpenError {
     Start { program: PathBuf, source: io::Error },
     #[error("no certificate can be made: {0}")]
     Certificate(#[from] rcgen::Error),
-    #[error("{tool} does not unpack the snapshot: {words}", tool = .tool.display())]
+    #[error("{tool} cannot unpack the snapshot: {words}", tool = .tool.display())]
     Unpack { tool: PathBuf, words: String },
     /// A server of the copy ended.
     #[error("{0}")]
     Ended(String),
-    #[error("{program} does not serve within {} s: {words}", .within.as_secs())]
+    #[error("{program} of the backup's copy was not ready within {} s: {words}", .within.as_secs())]
     Late { program: &'static str, within: Duration, words: String },
-    #[error("the API server of the copy cannot be told to answer by itself alone: {0}")]
+    #[error("APIServices and conversion webhooks cannot be taken out of the backup's copy: {0}")]
     Prepare(#[from] kube::Error),
-    #[error("no way into the backup can be opened on 127.0.0.1: {0}; say another --port, or none")]
+    #[error("cannot listen on 127.0.0.1: {0}; choose another --port, or leave it out for a free one")]
     Listen(io::Error),
     #[error("stopped before the backup was open")]
     Stopped,
