@@ -47,17 +47,17 @@ use crate::etcd_pod::after_start::AfterStartError;
 /// Backup and restore of this master's etcd, without an API server.
 #[derive(Debug, clap::Subcommand)]
 pub enum EtcdCommand {
-    /// Take a snapshot from this master's etcd into a file or a location, proven page by page.
+    /// Take a snapshot from this master's etcd into a file or a location, verified page by page.
     Backup(Box<backup::EtcdBackupArguments>),
-    /// Restore this master's etcd from a file: once it is stopped, on every master with the same file and order.
+    /// Restore this master's etcd from a file. Stop etcd first, and use the same file and order on every master.
     Restore(restore::EtcdRestoreArguments),
     /// Show what a backup file holds, and whether it can be restored. Works on any machine.
     Inspect(inspect::InspectArguments),
     /// Repair this master's member: it leaves the cluster, joins again, and gets its data from the others.
     Reinitialize(reinitialize::ReinitializeArguments),
-    /// Show whether etcd on this master is alive, what was found here, and the last restore.
+    /// Show whether etcd on this master is alive, how it is set up, and the last restore.
     Status(status::EtcdStatusArguments),
-    /// Show what was discovered on this master, and from where; asks no etcd.
+    /// Show the settings that were discovered on this master, and their sources, without contacting etcd.
     Validate(status::EtcdStatusArguments),
 }
 

@@ -46,8 +46,9 @@ fn running_for(shown: &str, uptime: &str) -> io::Result<Duration> {
     let state = value("ActiveState").unwrap_or("unknown");
     if state != "active" {
         // Beside the kubelet that started this pod there must not be a second one.
-        let words =
-            format!("{UNIT} is {state} on this node: its kubelet is another service, which this cannot restart");
+        let words = format!(
+            "{UNIT} is {state} on this node: the kubelet runs as another service, which this command cannot restart"
+        );
         return Err(io::Error::other(words));
     }
     let entered = value("ActiveEnterTimestampMonotonic").and_then(|micros| micros.parse().ok());
@@ -56,7 +57,7 @@ fn running_for(shown: &str, uptime: &str) -> io::Result<Duration> {
     match (entered.map(Duration::from_micros), up) {
         (Some(entered), Some(up)) => Ok(up.saturating_sub(entered)),
         (Some(_) | None, Some(_) | None) => {
-            Err(io::Error::other(format!("since when {UNIT} runs is not understood: {shown:?}, {uptime:?}")))
+            Err(io::Error::other(format!("cannot tell when {UNIT} was started from {shown:?} and uptime {uptime:?}")))
         }
     }
 }
@@ -76,8 +77,8 @@ mod tests {
             // No such unit, or one that is not what runs pods here.
             (shown("inactive", "0"), "100.25 380.10\n", Err("kubelet.service is inactive")),
             (String::new(), "100.25 380.10\n", Err("kubelet.service is unknown")),
-            (shown("active", ""), "100.25 380.10\n", Err("not understood")),
-            (shown("active", "1500000"), "", Err("not understood")),
+            (shown("active", ""), "100.25 380.10\n", Err("cannot tell when")),
+            (shown("active", "1500000"), "", Err("cannot tell when")),
         ];
         for (shown, uptime, expected) in table {
             match (running_for(&shown, uptime), expected) {

@@ -34,33 +34,33 @@ pub enum RestoreCommand {
     Start(Box<start::RestoreStartArguments>),
     /// Take part in the restore that was started on another master.
     Join(Box<join::RestoreJoinArguments>),
-    /// Show the restores of this master, and how far they are.
+    /// Show the restores of this master, and their progress.
     Status(status::RestoreStatusArguments),
     /// Cancel the running restore: all masters put the old data back. Works until they have decided to keep the
     /// restored data.
     Cancel(cancel_or_release::RestoreRequestArguments),
-    /// Go on with a restore that holds before its release; say it on every master.
+    /// Let a restore that was started with --hold-before-release start the control plane. Run it on every master.
     Release(cancel_or_release::RestoreRequestArguments),
-    /// End a restore whose location is gone for good, by the journals of all masters.
+    /// Commit or roll back a restore whose location is gone for good, using the journals of all masters.
     Decide(decide::DecideArguments),
     /// Show or remove the old data that restores left on this master.
     Cleanup(cleanup::CleanupArguments),
     /// Manage the guard, which keeps a master that was off during a restore from starting its old data.
     #[command(subcommand)]
     Guard(guard::GuardCommand),
-    /// Carry out what is sealed on this master; `start` and `join` run it by themselves.
+    /// Carry out a restore that this master has joined; `start` and `join` run it by themselves.
     #[command(hide = true)]
     Run(run::RestoreRunArguments),
-    /// Start the executor of what is sealed on this master; agents do it from their containers.
+    /// Start the executor of a restore that this master has joined; agents do it from their containers.
     #[command(hide = true)]
     Launch(run::RestoreRunArguments),
-    /// Carry out what was begun on this master: its one member leaves the cluster and comes back.
+    /// Carry out a re-initialisation that was started on this master: its member leaves the cluster and joins again.
     #[command(hide = true)]
     RunMember(member::RunMemberArguments),
-    /// Start the executor of that.
+    /// Start the executor of a re-initialisation.
     #[command(hide = true)]
     LaunchMember(member::RunMemberArguments),
-    /// Show what this host sees of locations; agents ask from their containers.
+    /// Show whether this master reaches locations; agents ask from their containers.
     #[command(hide = true)]
     Preflight(preflight::PreflightArguments),
 }

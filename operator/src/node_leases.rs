@@ -23,7 +23,7 @@ pub async fn fetch_node_leases(client: Client) -> Option<Vec<NodeLease>> {
         Ok(Err(error)) => describe_api_error(&error),
         Err(_elapsed) => format!("no answer within {} s", DEADLINE.as_secs()),
     };
-    tracing::warn!(error = words, "which workers are back is not known: leases in {NAMESPACE} cannot be read");
+    tracing::warn!(error = words, "cannot tell which workers are back: the leases in {NAMESPACE} cannot be read");
     None
 }
 

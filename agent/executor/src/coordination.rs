@@ -18,7 +18,7 @@ use lifeboat_crds::mark::{
     order_key, outcome_key,
 };
 use lifeboat_crds::order::{Order, OrderDigest};
-use lifeboat_protocol::observed::{DecisionSeen, MemberMarks, OrderSeen, StoreReading};
+use lifeboat_protocol::observed::{DecisionInStore, MemberMarks, OrderInStore, StoreReading};
 use lifeboat_storage::{ErrorClass, ObjectKey, ObjectStore, PutMode, StoreError};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -45,7 +45,6 @@ const LONGEST_WORDS: usize = 2_048;
 /// Why the board was not read or written.
 #[derive(Debug, thiserror::Error)]
 pub enum CoordinationError {
-    /// The store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
     /// It did not answer in time.
@@ -53,14 +52,13 @@ pub enum CoordinationError {
     Slow {
         /// The store, as it describes itself.
         store: String,
-        /// The deadline.
         within: Duration,
     },
     /// A document cannot be written; has not been seen.
     #[error(transparent)]
     Document(#[from] MacError),
     /// A name that no store takes: a node name out of bounds.
-    #[error("{0:?} is no name of an object")]
+    #[error("{0:?} cannot be used in an object key of the location")]
     Name(String),
 }
 
@@ -90,9 +88,9 @@ impl MacDocument for MarkWithMessage {
 #[derive(Clone, Debug, PartialEq)]
 pub struct CoordinationState {
     /// `order.json`.
-    pub order: OrderSeen,
+    pub order: OrderInStore,
     /// `decision.json`.
-    pub decision: DecisionSeen,
+    pub decision: DecisionInStore,
     /// What it says for people, where it is authentic.
     pub decided: Option<Decision>,
     /// Marks by seat.
@@ -163,11 +161,11 @@ impl CoordinationStore {
             }
         }
         let (decision, decided) = match decision.map(|bytes| self.open_decision(&bytes)) {
-            None => (DecisionSeen::Absent, None),
-            Some(Ok(decided)) => (DecisionSeen::Made(decided.verdict), Some(decided)),
+            None => (DecisionInStore::Absent, None),
+            Some(Ok(decided)) => (DecisionInStore::Made(decided.verdict), Some(decided)),
             Some(Err(error)) => {
                 ignored.push(format!("decision.json: {error}"));
-                (DecisionSeen::Forged, None)
+                (DecisionInStore::Forged, None)
             }
         };
         Ok(CoordinationState { order, decision, decided, marks: seats, given_up: given_up.words(), ignored })
@@ -304,10 +302,14 @@ impl CoordinationStore {
     }
 
     /// The digest is taken over what was received, so it needs no key and no understanding.
-    fn judge_order(&self, bytes: Option<Bytes>) -> OrderSeen {
-        let Some(bytes) = bytes else { return OrderSeen::Missing };
+    fn judge_order(&self, bytes: Option<Bytes>) -> OrderInStore {
+        let Some(bytes) = bytes else { return OrderInStore::Missing };
         let digest = Envelope::<Value>::from_bytes(&bytes).and_then(|envelope| exact_digest(&envelope.payload));
-        if digest.is_ok_and(|digest| digest == self.digest.as_str()) { OrderSeen::Sealed } else { OrderSeen::Other }
+        if digest.is_ok_and(|digest| digest == self.digest.as_str()) {
+            OrderInStore::Sealed
+        } else {
+            OrderInStore::Other
+        }
     }
 
     fn open<T>(&self, subject: &MacSubject<'_>, bytes: &[u8]) -> Result<T, MacError>

@@ -15,8 +15,8 @@ use lifeboat_crds::journal::{Entry, JOURNAL_FORMAT, JournalError, Record, encode
 use lifeboat_crds::mac::{MacError, RestoreKey};
 use lifeboat_crds::order::{Order, OrderDigest, ReceivedOrder, RestoreId};
 use lifeboat_crds::signing::KnownKeys;
-use lifeboat_protocol::Terms;
-use lifeboat_protocol::terms::TermsError;
+use lifeboat_protocol::OrderTerms;
+use lifeboat_protocol::order_terms::OrderTermsError;
 use zeroize::Zeroizing;
 
 use crate::journal::{sync_directory, write_synced};
@@ -34,34 +34,23 @@ pub enum RestoreDirectoryError {
         /// What was being done.
         step: &'static str,
         path: PathBuf,
-        /// The system's words.
         source: io::Error,
     },
     /// It is there already: a restore runs once.
-    #[error("{path} is there already: this restore ran here before", path = .0.display())]
+    #[error("{path} is there already: this restore has run on this master before", path = .0.display())]
     Exists(PathBuf),
     /// The sealed order cannot be read.
     #[error("{path}: {source}", path = .path.display())]
-    BadOrder {
-        /// The file.
-        path: PathBuf,
-        /// Why.
-        source: DocumentError,
-    },
+    BadOrder { path: PathBuf, source: DocumentError },
     /// The key is not the order's.
-    #[error("{path} is not the key of the order beside it: {source}", path = .path.display())]
-    OtherKey {
-        /// The file.
-        path: PathBuf,
-        /// Why.
-        source: MacError,
-    },
+    #[error("{path} is not the key that belongs to the order in the same directory: {source}", path = .path.display())]
+    OtherKey { path: PathBuf, source: MacError },
     /// The key is no key.
-    #[error("{path} is not the key of a restore (64 hex digits)", path = .0.display())]
+    #[error("{path} does not hold a restore key (64 hex digits)", path = .0.display())]
     NotAKey(PathBuf),
     /// The node takes no part.
     #[error(transparent)]
-    Terms(#[from] TermsError),
+    OrderTerms(#[from] OrderTermsError),
     /// An entry cannot be written.
     #[error(transparent)]
     Journal(#[from] JournalError),
@@ -113,7 +102,7 @@ impl RestoreDirectory {
     /// It cannot be read, does not hang together, or gives this node nothing to do.
     pub fn read(&self, node: &NodeName) -> Result<SealedOrder, RestoreDirectoryError> {
         let (ReceivedOrder { order, digest, .. }, key, _) = self.read_order()?;
-        let terms = Terms::of(&order, &digest, node)?;
+        let terms = OrderTerms::of(&order, &digest, node)?;
         Ok(SealedOrder { order, digest, key, terms })
     }
 
@@ -148,10 +137,9 @@ pub struct OrderDraft {
 pub struct SealedOrder {
     pub order: Order,
     pub digest: OrderDigest,
-    /// The restore's key.
     pub key: RestoreKey,
     /// What the order says to this node.
-    pub terms: Terms,
+    pub terms: OrderTerms,
 }
 
 fn read_key(path: &Path) -> Result<RestoreKey, RestoreDirectoryError> {

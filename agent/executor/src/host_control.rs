@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use lifeboat_crds::journal::Record;
 use lifeboat_protocol::observed::{AdministratorRequests, HostState};
-use lifeboat_protocol::{Effect, Ledger};
+use lifeboat_protocol::{Effect, JournalSummary};
 use tokio_util::sync::CancellationToken;
 
 /// Something that could not be seen or done on this master.
@@ -26,14 +26,14 @@ pub trait HostControl: Send {
     ///
     /// # Errors
     /// It cannot be seen; nothing is decided then.
-    async fn look(&mut self, journal: &Ledger) -> Result<HostState, HostControlError>;
+    async fn look(&mut self, journal: &JournalSummary) -> Result<HostState, HostControlError>;
 
     /// Does one thing. Doing it twice does no harm; dying in the middle leaves what `look` tells. Ends early, and well,
     /// when `stop` is cancelled: only [`Effect::Stage`] and [`Effect::TakeSafetyBackup`] are ever asked to.
     ///
     /// # Errors
     /// It was not done, or not wholly.
-    async fn carry(&mut self, effect: Effect, journal: &Ledger, stop: &CancellationToken) -> EffectResult;
+    async fn carry(&mut self, effect: Effect, journal: &JournalSummary, stop: &CancellationToken) -> EffectResult;
 
     /// Whether a member that the order calls lost answers on its peer URL.
     async fn lost_answers(&mut self) -> bool;

@@ -25,29 +25,24 @@ pub enum JournalFileError {
         /// What was being done.
         step: &'static str,
         path: PathBuf,
-        /// The system's words.
         source: io::Error,
     },
     /// Another executor has it.
-    #[error("another executor of this restore runs on this node ({path} is locked)", path = .0.display())]
+    #[error("another executor of this restore is running on this master ({path} is locked)", path = .0.display())]
     Locked(PathBuf),
     /// It says what must not be acted upon.
     #[error("{path}: {source}", path = .path.display())]
-    Unusable {
-        path: PathBuf,
-        /// Why.
-        source: JournalError,
-    },
+    Unusable { path: PathBuf, source: JournalError },
     /// A newer version ended the restore.
-    #[error("restore {restore_id:?} was ended here by a newer version of lifeboat: {outcome:?}")]
+    #[error("restore {restore_id:?} was finished on this master by a newer version of lifeboat: {outcome:?}")]
     EndedElsewhere {
         /// The restore, where it is named.
         restore_id: Option<RestoreId>,
-        /// How.
         outcome: Outcome,
     },
     /// An earlier entry could not be written.
-    #[error("{path} could not be written before; it is not written again until it was read anew", path = .0.display())]
+    #[error("an earlier write to {path} failed; the executor must read the journal again before it writes \
+             more", path = .0.display())]
     Closed(PathBuf),
 }
 

@@ -11,10 +11,11 @@ use lifeboat_crds::NodeName;
 use lifeboat_crds::journal::Record;
 use lifeboat_crds::mark::{Claim, Outcome, Reason, Verdict};
 use lifeboat_crds::order::RestoreId;
-use lifeboat_protocol::ledger::LedgerError;
+use lifeboat_protocol::journal_summary::JournalSummaryError;
 use lifeboat_protocol::observed::{AdministratorRequests, FailedEffect, HostState, MemberMarks, StoreView};
 use lifeboat_protocol::{
-    Effect, KEEP_TIME_EVERY, Ledger, NextStep, Observed, Phase, StepDecision, WaitReason, decide, is_time_due,
+    Effect, JournalSummary, KEEP_TIME_EVERY, NextStep, Observed, ProtocolPhase, StepDecision, WaitReason, decide,
+    is_time_due,
 };
 use lifeboat_storage::ObjectStore;
 use tokio::time::{Instant, sleep};
@@ -60,7 +61,7 @@ pub enum ExecutorError {
     Directory(#[from] RestoreDirectoryError),
     /// The journal is of another restore.
     #[error(transparent)]
-    Ledger(#[from] LedgerError),
+    JournalSummary(#[from] JournalSummaryError),
 }
 
 /// How an executor ended.
@@ -73,7 +74,11 @@ pub enum ExecutorExit {
 }
 
 /// Writes down that time passed. It answers no wish, and what failed before has failed still.
-fn keep_time(journal: &mut JournalFile, ledger: &mut Ledger, elapsed: Duration) -> Result<(), JournalFileError> {
+fn keep_time(
+    journal: &mut JournalFile,
+    ledger: &mut JournalSummary,
+    elapsed: Duration,
+) -> Result<(), JournalFileError> {
     journal.append(Record::Waited, elapsed)?;
     *ledger = ledger.with(&Record::Waited, elapsed);
     Ok(())
@@ -121,7 +126,7 @@ pub struct RestoreExecutor<M, H> {
     journal: JournalFile,
     sealed: SealedOrder,
     board: CoordinationStore,
-    ledger: Ledger,
+    ledger: JournalSummary,
     opened: Instant,
     /// Time on this node before it was opened.
     before: Duration,
@@ -161,7 +166,7 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
         let directory = RestoreDirectory::of(lifeboat, id);
         let journal = JournalFile::open(&directory.journal(), &directory.lock())?;
         let sealed = directory.read(node)?;
-        let ledger = Ledger::replay(journal.entries(), &sealed.terms)?;
+        let ledger = JournalSummary::replay(journal.entries(), &sealed.terms)?;
         let board = CoordinationStore::of(store, &sealed, node);
         Ok(Self {
             machine,
@@ -189,7 +194,7 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
     }
 
     /// Where this node is.
-    pub fn phase(&self) -> Phase {
+    pub fn phase(&self) -> ProtocolPhase {
         self.ledger.phase()
     }
 
@@ -262,7 +267,7 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
     /// Once it is settled which data runs, nothing that the store says keeps this node from starting it: one that has
     /// just been silent must not lengthen the outage by its silence before every step.
     async fn read_board(&mut self) -> Option<CoordinationState> {
-        let is_settled = matches!(self.ledger.phase(), Phase::Leaving | Phase::Obeying(_));
+        let is_settled = matches!(self.ledger.phase(), ProtocolPhase::Leaving | ProtocolPhase::Obeying(_));
         if is_settled && self.silent_at.is_some_and(|at| at.elapsed() < TRY_AGAIN) {
             return None;
         }
@@ -297,14 +302,14 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
     /// costs a second of outage with every question.
     async fn ask_the_lost(&mut self) -> bool {
         let holds_for = match self.ledger.phase() {
-            Phase::InDoubt => Duration::ZERO,
-            Phase::Staging | Phase::Gathering => ASK_THE_LOST,
-            Phase::Stopping
-            | Phase::Exchanging
-            | Phase::Serving
-            | Phase::Leaving
-            | Phase::Obeying(_)
-            | Phase::Over(_) => return false,
+            ProtocolPhase::InDoubt => Duration::ZERO,
+            ProtocolPhase::Staging | ProtocolPhase::Gathering => ASK_THE_LOST,
+            ProtocolPhase::Stopping
+            | ProtocolPhase::Exchanging
+            | ProtocolPhase::Serving
+            | ProtocolPhase::Leaving
+            | ProtocolPhase::Obeying(_)
+            | ProtocolPhase::Over(_) => return false,
         };
         if self.sealed.order.lost.is_empty() {
             return false;
@@ -422,7 +427,7 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
     }
 
     async fn propose(&mut self, verdict: Verdict, reason: Reason) {
-        self.say(&format!("writes the decision {verdict}: {reason}"));
+        self.say(&format!("writing the decision {verdict} to the location: {reason}"));
         let message = match &self.cause {
             Some((of, words)) if *of == reason => format!("{reason}: {words}"),
             Some(_) | None => reason.to_string(),
@@ -515,8 +520,14 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
     /// and from when a Commit may exist on everything is tried for as long as it takes.
     fn is_hopeless(&mut self, effect: Effect, words: &str, has_store: bool) -> bool {
         let may_leave = match self.ledger.phase() {
-            Phase::Staging | Phase::Gathering | Phase::Stopping | Phase::Exchanging => true,
-            Phase::Serving | Phase::InDoubt | Phase::Leaving | Phase::Obeying(_) | Phase::Over(_) => false,
+            ProtocolPhase::Staging | ProtocolPhase::Gathering | ProtocolPhase::Stopping | ProtocolPhase::Exchanging => {
+                true
+            }
+            ProtocolPhase::Serving
+            | ProtocolPhase::InDoubt
+            | ProtocolPhase::Leaving
+            | ProtocolPhase::Obeying(_)
+            | ProtocolPhase::Over(_) => false,
         };
         let before = self.repeated.take();
         if !may_leave || !has_store {

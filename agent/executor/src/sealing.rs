@@ -7,9 +7,9 @@ use lifeboat_crds::NodeName;
 use lifeboat_crds::mac::RestoreKey;
 use lifeboat_crds::order::{EtcdClusterId, Order, RestoreId};
 use lifeboat_crds::signing::KnownKeys;
-use lifeboat_protocol::Ledger;
+use lifeboat_protocol::JournalSummary;
 use lifeboat_protocol::observed::MemberMarks;
-use lifeboat_protocol::start::{SealRefusal, SealSeen, SealStep, SlotState, decide_seal};
+use lifeboat_protocol::start::{ObservedSeal, SealRefusal, SealStep, SlotState, decide_seal};
 use lifeboat_storage::ObjectStore;
 
 use crate::directory::{RestoreDirectory, RestoreDirectoryError, find_restores, lock_for_sealing, seal_order};
@@ -136,7 +136,7 @@ pub fn seal_offered(lifeboat: &Path, offer: &JoinableOrder, volume: &NodeData) -
     let order = &proven.received.order;
     let seat = order.members.iter().position(|member| member.node_name == *node);
     let own = seat.and_then(|seat| proven.marks.get(seat));
-    let seen = SealSeen {
+    let seen = ObservedSeal {
         slot: &proven.slot,
         order: Some((order, &proven.received.digest)),
         node,
@@ -160,5 +160,5 @@ pub fn seal_offered(lifeboat: &Path, offer: &JoinableOrder, volume: &NodeData) -
 /// Whether the restore of a directory is over here; one whose journal cannot be understood is not.
 fn has_ended(directory: &RestoreDirectory) -> Result<bool, JournalFileError> {
     let journal = read_journal(&directory.journal())?.and_then(Result::ok);
-    Ok(journal.is_some_and(|journal| Ledger::from(&journal).ended.is_some()))
+    Ok(journal.is_some_and(|journal| JournalSummary::from(&journal).ended.is_some()))
 }

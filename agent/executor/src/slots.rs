@@ -8,8 +8,8 @@ use lifeboat_crds::mac::RestoreKey;
 use lifeboat_crds::mark::{Verdict, order_key, slot_of_key, slots_prefix};
 use lifeboat_crds::order::{ActiveSlot, Order, OrderDigest, ReceivedOrder, RestoreId};
 use lifeboat_crds::signing::{KnownKeys, SignatureState};
-use lifeboat_protocol::observed::{DecisionSeen, MemberMarks};
-use lifeboat_protocol::start::{SlotProof, SlotSeen, SlotState, StoredProgress, slot_state, slot_without};
+use lifeboat_protocol::observed::{DecisionInStore, MemberMarks};
+use lifeboat_protocol::start::{ObservedSlot, SlotProof, SlotState, StoredProgress, slot_state, slot_without};
 use lifeboat_storage::{ErrorClass, ObjectKey, ObjectStore, StoreError};
 
 use crate::coordination::{CoordinationError, CoordinationStore, LARGEST_ORDER};
@@ -24,7 +24,6 @@ const READ_SLOTS: usize = 64;
 /// Why the slots are not known.
 #[derive(Debug, thiserror::Error)]
 pub enum SlotError {
-    /// The store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
     /// The board of a slot's order could not be read.
@@ -64,12 +63,12 @@ pub(crate) struct ProvenSlot {
     pub key: Option<RestoreKey>,
     /// What lies on its board; nothing without the key.
     pub marks: Vec<MemberMarks>,
-    pub decision: DecisionSeen,
+    pub decision: DecisionInStore,
 }
 
 impl FoundSlot {
     /// As the author of the next order sees it, who knows these nodes to be gone for good.
-    pub(crate) fn without(&self, gone: &[NodeName]) -> SlotSeen<'_> {
+    pub(crate) fn without(&self, gone: &[NodeName]) -> ObservedSlot<'_> {
         let state = match (&self.proven, self.state) {
             // Without the key nothing is known of how far it is.
             (Some(proven), SlotState::Active) if proven.key.is_some() => {
@@ -77,7 +76,7 @@ impl FoundSlot {
             }
             (Some(_) | None, state) => state,
         };
-        SlotSeen { number: self.number, restore_id: &self.restore_id, state }
+        ObservedSlot { number: self.number, restore_id: &self.restore_id, state }
     }
 }
 
@@ -100,14 +99,14 @@ struct OrderProgress {
 }
 
 impl OrderProgress {
-    fn of(order: &Order, marks: &[MemberMarks], decision: DecisionSeen) -> Self {
+    fn of(order: &Order, marks: &[MemberMarks], decision: DecisionInStore) -> Self {
         let nodes = |has: fn(&MemberMarks) -> bool| -> Vec<NodeName> {
             let seats = order.members.iter().zip(marks);
             seats.filter(|(_, marks)| has(marks)).map(|(member, _)| member.node_name.clone()).collect()
         };
         let decision = match decision {
-            DecisionSeen::Made(verdict) => Some(verdict),
-            DecisionSeen::Absent | DecisionSeen::Forged => None,
+            DecisionInStore::Made(verdict) => Some(verdict),
+            DecisionInStore::Absent | DecisionInStore::Forged => None,
         };
         let begun = nodes(|marks| *marks != MemberMarks::default());
         Self { begun, ended: nodes(|marks| marks.ended.is_some()), decision }
@@ -225,7 +224,7 @@ impl SlotReader<'_> {
                 let sight = board.read().await?;
                 (sight.marks, sight.decision)
             }
-            None => (Vec::new(), DecisionSeen::Absent),
+            None => (Vec::new(), DecisionInStore::Absent),
         };
         let standing = OrderProgress::of(order, &marks, decision);
         let proof = SlotProof::Authentic { slot: &slot, order: (order, digest) };

@@ -14,7 +14,7 @@ use lifeboat_crds::mark::{Reason, Verdict, order_key, slot_key};
 use lifeboat_crds::order::{ActiveSlot, Order, OrderDigest, ReceivedOrder, RestoreId};
 use lifeboat_crds::signing::{KnownKeys, SigningKey};
 use lifeboat_protocol::start::{
-    PlanApproval, SlotState, StartRefusal, StartSeen, StartStep, StoredOrderState, decide_start,
+    ObservedStart, PlanApproval, SlotState, StartRefusal, StartStep, StoredOrderState, decide_start,
 };
 use lifeboat_storage::{ErrorClass, ObjectKey, ObjectStore, PutMode, StoreError};
 use serde_json::Value;
@@ -47,14 +47,16 @@ pub enum RestoreStartError {
     Slots(#[from] SlotError),
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The disk.
     #[error(transparent)]
     Directory(#[from] RestoreDirectoryError),
     /// The order cannot be written; has not been seen.
     #[error(transparent)]
     Document(#[from] MacError),
     /// The store does not keep what it was given.
-    #[error("what is written to the store is not what is read there: it cannot coordinate a restore")]
+    #[error(
+        "the store does not return what was just written to it, so the masters cannot coordinate a restore there: use \
+         another location"
+    )]
     Unreliable,
 }
 
@@ -82,7 +84,7 @@ pub async fn start_restore(
         let found = reader.get(&order_key(place, &order.restore_id), LARGEST_ORDER).await?;
         let there = found.map(|bytes| ReceivedOrder::read(&bytes, known).ok());
         let there_approved = there.as_ref().and_then(Option::as_ref).map(|received| approval(&received.order));
-        let seen = StartSeen {
+        let seen = ObservedStart {
             id: &order.restore_id,
             approved: &approved,
             order: match (&there, &there_approved) {

@@ -4,12 +4,12 @@
 
 use lifeboat_crds::mark::{Outcome, ServedFacts, Verdict};
 
+use crate::member_index::{MemberIndex, MemberSet};
 use crate::observed::{MarkFreshness, MemberMarks};
-use crate::seat::{Seat, Seats};
 
-fn missing(marks: &[MemberMarks], members: usize, shown: fn(&MemberMarks) -> bool) -> Seats {
-    let there = |seat: Seat| marks.get(usize::from(seat.0)).is_some_and(shown);
-    (0..members).filter_map(|seat| u8::try_from(seat).ok().map(Seat)).filter(|seat| !there(*seat)).collect()
+fn missing(marks: &[MemberMarks], members: usize, shown: fn(&MemberMarks) -> bool) -> MemberSet {
+    let there = |seat: MemberIndex| marks.get(usize::from(seat.0)).is_some_and(shown);
+    (0..members).filter_map(|seat| u8::try_from(seat).ok().map(MemberIndex)).filter(|seat| !there(*seat)).collect()
 }
 
 fn was_prepared(marks: &MemberMarks) -> bool {
@@ -17,7 +17,7 @@ fn was_prepared(marks: &MemberMarks) -> bool {
 }
 
 /// Members that were not seen Staged, or were, but not lately.
-pub(crate) fn not_staged(marks: &[MemberMarks], members: usize) -> Seats {
+pub(crate) fn not_staged(marks: &[MemberMarks], members: usize) -> MemberSet {
     missing(marks, members, |marks| marks.staged == Some(MarkFreshness::Fresh) || was_prepared(marks))
 }
 
@@ -27,15 +27,15 @@ pub(crate) fn is_safe(marks: &[MemberMarks]) -> bool {
     marks.iter().any(|marks| marks.safety || was_prepared(marks))
 }
 
-pub(crate) fn not_prepared(marks: &[MemberMarks], members: usize) -> Seats {
+pub(crate) fn not_prepared(marks: &[MemberMarks], members: usize) -> MemberSet {
     missing(marks, members, was_prepared)
 }
 
-pub(crate) fn not_served(marks: &[MemberMarks], members: usize) -> Seats {
+pub(crate) fn not_served(marks: &[MemberMarks], members: usize) -> MemberSet {
     missing(marks, members, |marks| marks.served.is_some())
 }
 
-pub(crate) fn not_verified(marks: &[MemberMarks], members: usize) -> Seats {
+pub(crate) fn not_verified(marks: &[MemberMarks], members: usize) -> MemberSet {
     missing(marks, members, |marks| marks.verified)
 }
 
@@ -44,7 +44,7 @@ pub(crate) fn all_equal(marks: &[MemberMarks], own: ServedFacts) -> bool {
     marks.iter().filter_map(|marks| marks.served).all(|facts| facts == own)
 }
 
-pub(crate) fn own(marks: &[MemberMarks], seat: Seat) -> MemberMarks {
+pub(crate) fn own_marks(marks: &[MemberMarks], seat: MemberIndex) -> MemberMarks {
     marks.get(usize::from(seat.0)).copied().unwrap_or_default()
 }
 
@@ -58,7 +58,7 @@ pub(crate) enum MarkedDecision {
 
 /// What the marks say was decided. A member that ended was certain; one that had learnt it only may have learnt another
 /// since.
-pub(crate) fn told(marks: &[MemberMarks]) -> MarkedDecision {
+pub(crate) fn decision_in_marks(marks: &[MemberMarks]) -> MarkedDecision {
     let says = |shown: fn(&MemberMarks) -> Option<Verdict>| {
         let has = |verdict| marks.iter().any(|marks| shown(marks) == Some(verdict));
         match (has(Verdict::Commit), has(Verdict::Rollback)) {

@@ -8,8 +8,8 @@
 use lifeboat_crds::journal::{Inodes, Record};
 use lifeboat_crds::mark::{Outcome, Reason};
 
-use crate::ledger::Ledger;
-use crate::next::{DataSide, ExchangedTree};
+use crate::journal_summary::JournalSummary;
+use crate::next_step::{DataSide, ExchangedTree};
 use crate::observed::{PlacedTrees, StagingState};
 use crate::prepare::misplaced;
 
@@ -18,13 +18,13 @@ pub struct DataVolumeState {
     pub has_file: bool,
     pub has_failed: bool,
     /// The journal of the restore whose exchange was begun and whose old data has no name yet; else an empty one.
-    pub journal: Ledger,
+    pub journal: JournalSummary,
     /// The data in place is of the cluster that the order makes.
     pub is_ordered: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct FileSeen {
+pub struct ObservedFileRestore {
     pub volume: DataVolumeState,
     pub placed: PlacedTrees,
     pub staging: StagingState,
@@ -49,7 +49,7 @@ pub enum PendingRestore {
 
 /// The one next thing; after it everything is read again.
 #[derive(Clone, Debug, PartialEq)]
-pub enum FileNext {
+pub enum FileRestoreStep {
     Start,
     Hold,
     /// Append to the journal, with fsync.
@@ -89,43 +89,45 @@ pub fn pending_restore(volume: &DataVolumeState) -> PendingRestore {
     }
 }
 
-pub fn decide_file(seen: &FileSeen) -> FileNext {
-    let Ledger { inodes, ended, left, .. } = seen.volume.journal;
+pub fn decide_file(seen: &ObservedFileRestore) -> FileRestoreStep {
+    let JournalSummary { inodes, ended, left, .. } = seen.volume.journal;
     match (pending_restore(&seen.volume), inodes, ended) {
-        (PendingRestore::Nothing, _, _) => FileNext::Start,
-        (PendingRestore::Held, _, _) => FileNext::Hold,
+        (PendingRestore::Nothing, _, _) => FileRestoreStep::Start,
+        (PendingRestore::Held, _, _) => FileRestoreStep::Hold,
         (PendingRestore::Staged, _, _) => stage(seen),
         (PendingRestore::Exchanging, None, _) | (PendingRestore::Exchanging, Some(_), Some(_)) => {
-            FileNext::Carry(FileEffect::TidyUp)
+            FileRestoreStep::Carry(FileEffect::TidyUp)
         }
-        (PendingRestore::Exchanging, Some(_), None) if !seen.placed.is_known() => FileNext::Contradiction,
-        (PendingRestore::Exchanging, Some(_), None) if !seen.is_locked => FileNext::Carry(FileEffect::TakeLocks),
+        (PendingRestore::Exchanging, Some(_), None) if !seen.placed.is_known() => FileRestoreStep::Contradiction,
+        (PendingRestore::Exchanging, Some(_), None) if !seen.is_locked => FileRestoreStep::Carry(FileEffect::TakeLocks),
         (PendingRestore::Exchanging, Some(_), None) if left.is_some() => put_back(seen),
         (PendingRestore::Exchanging, Some(_), None) => exchange(seen),
     }
 }
 
-fn stage(seen: &FileSeen) -> FileNext {
+fn stage(seen: &ObservedFileRestore) -> FileRestoreStep {
     match (seen.staging, seen.inodes) {
-        (StagingState::Proven, Some(_)) if !seen.is_locked => FileNext::Carry(FileEffect::TakeLocks),
-        (StagingState::Proven, Some(inodes)) => FileNext::Record(Record::IntendPrepared { inodes }),
-        (StagingState::Proven | StagingState::Partial | StagingState::Absent, _) => FileNext::Carry(FileEffect::Stage),
+        (StagingState::Proven, Some(_)) if !seen.is_locked => FileRestoreStep::Carry(FileEffect::TakeLocks),
+        (StagingState::Proven, Some(inodes)) => FileRestoreStep::Record(Record::IntendPrepared { inodes }),
+        (StagingState::Proven | StagingState::Partial | StagingState::Absent, _) => {
+            FileRestoreStep::Carry(FileEffect::Stage)
+        }
     }
 }
 
-fn exchange(seen: &FileSeen) -> FileNext {
+fn exchange(seen: &ObservedFileRestore) -> FileRestoreStep {
     match misplaced(seen.placed, DataSide::New) {
-        Some(tree) if !seen.is_refused => FileNext::Carry(FileEffect::Exchange { tree, to: DataSide::New }),
-        None if seen.volume.is_ordered && !seen.is_refused => FileNext::End(Outcome::Committed),
+        Some(tree) if !seen.is_refused => FileRestoreStep::Carry(FileEffect::Exchange { tree, to: DataSide::New }),
+        None if seen.volume.is_ordered && !seen.is_refused => FileRestoreStep::End(Outcome::Committed),
         // The file system refuses, be it only to make the exchange last; or the power went since the data was proven.
-        Some(_) | None => FileNext::Record(Record::Left { reason: Reason::StepFailed }),
+        Some(_) | None => FileRestoreStep::Record(Record::Left { reason: Reason::StepFailed }),
     }
 }
 
-fn put_back(seen: &FileSeen) -> FileNext {
+fn put_back(seen: &ObservedFileRestore) -> FileRestoreStep {
     match misplaced(seen.placed, DataSide::Old) {
-        Some(tree) => FileNext::Carry(FileEffect::Exchange { tree, to: DataSide::Old }),
-        None => FileNext::End(Outcome::RolledBack),
+        Some(tree) => FileRestoreStep::Carry(FileEffect::Exchange { tree, to: DataSide::Old }),
+        None => FileRestoreStep::End(Outcome::RolledBack),
     }
 }
 
@@ -139,8 +141,8 @@ mod tests {
     #[test]
     fn an_exchange_that_may_not_last_is_taken_back() {
         let inodes = Inodes { old_member: 1, new_member: 2, wal: Some(WalInodes { old: 3, new: 4 }) };
-        let journal = Ledger::default().with(&Record::IntendPrepared { inodes }, std::time::Duration::ZERO);
-        let seen = |is_refused| FileSeen {
+        let journal = JournalSummary::default().with(&Record::IntendPrepared { inodes }, std::time::Duration::ZERO);
+        let seen = |is_refused| ObservedFileRestore {
             volume: DataVolumeState { has_file: true, has_failed: false, journal, is_ordered: true },
             placed: PlacedTrees { member: PlacedTree::New, wal: Some(PlacedTree::New) },
             staging: StagingState::Proven,
@@ -148,7 +150,7 @@ mod tests {
             is_locked: true,
             is_refused,
         };
-        assert_eq!(decide_file(&seen(false)), FileNext::End(Outcome::Committed));
-        assert_eq!(decide_file(&seen(true)), FileNext::Record(Record::Left { reason: Reason::StepFailed }));
+        assert_eq!(decide_file(&seen(false)), FileRestoreStep::End(Outcome::Committed));
+        assert_eq!(decide_file(&seen(true)), FileRestoreStep::Record(Record::Left { reason: Reason::StepFailed }));
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use lifeboat_crds::journal::{Record, StoppedProgram};
 
 use crate::fully_stopped;
-use crate::next::{DataSide, Effect, NextStep, WaitReason};
+use crate::next_step::{DataSide, Effect, NextStep, WaitReason};
 use crate::observed::{ControlPlane, EtcdState, HostState, Observed};
 
 /// Whether everything runs and nothing is held. A process that still drains is not one that was started.
@@ -35,7 +35,7 @@ pub(crate) fn start_everything(host: &HostState) -> NextStep {
     let is_new = host.placed.is(DataSide::New);
     let before = match host.etcd {
         EtcdState::Alone if is_new => fully_stopped::missing_beside_new(host),
-        EtcdState::Stopped | EtcdState::Alone => fully_stopped::missing(host),
+        EtcdState::Stopped | EtcdState::Alone => fully_stopped::next_stop_step(host),
         EtcdState::Full if is_new => fully_stopped::old_is_free(host),
         EtcdState::Full => None,
     };

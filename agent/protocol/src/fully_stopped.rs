@@ -1,7 +1,7 @@
 //! Quiet: nothing runs, nothing can come back, the data is locked, nobody else has it open. Established before every
 //! exchange and before every start, however often the executor died in between. Pure.
 
-use crate::next::{Effect, NextStep};
+use crate::next_step::{Effect, NextStep};
 use crate::observed::{ControlPlane, DatabaseLocks, EtcdState, HostState, StagingState};
 
 /// What is still to be done for it to be quiet; `None` when it is.
@@ -9,7 +9,7 @@ use crate::observed::{ControlPlane, DatabaseLocks, EtcdState, HostState, Staging
 /// The hold goes first: a crash after it leaves a node that starts nothing by itself, a crash before it leaves one that
 /// runs as it did. The API server goes before etcd, so that nobody writes what nobody will keep. Strangers go before
 /// the locks: one that waits for a lock would run the old data with the new WAL as soon as it got it (measured).
-pub(crate) fn missing(host: &HostState) -> Option<NextStep> {
+pub(crate) fn next_stop_step(host: &HostState) -> Option<NextStep> {
     let runs = match host.etcd {
         EtcdState::Stopped => false,
         EtcdState::Alone | EtcdState::Full => true,

@@ -6,14 +6,14 @@ use lifeboat_crds::mark::{Reason, Verdict};
 use lifeboat_crds::order::OrderedSafety;
 
 use crate::barrier;
+use crate::journal_summary::ProtocolPhase;
 use crate::learn_decision::{self, KnownDecision};
-use crate::ledger::Phase;
-use crate::next::{Effect, NextStep, WaitReason};
+use crate::next_step::{Effect, NextStep, WaitReason};
 use crate::observed::{FailedEffect, Observed, StoreView};
 
 /// The step, unless there is a decision to learn or a reason to leave.
 pub(crate) fn leave_or(seen: &Observed<'_>, step: fn(&Observed<'_>) -> NextStep) -> NextStep {
-    match learn_decision::known(seen) {
+    match learn_decision::known_decision(seen) {
         KnownDecision::Decided(Verdict::Rollback, from) => return learn_decision::learn(Verdict::Rollback, from),
         // A Commit needs this node's own mark Verified, which it never wrote.
         KnownDecision::Decided(Verdict::Commit, _) | KnownDecision::Contradicts => {
@@ -56,9 +56,9 @@ fn has_failed(seen: &Observed<'_>) -> bool {
 pub(crate) fn is_late(seen: &Observed<'_>) -> bool {
     let since_stop = seen.journal.quiesced_at.map_or(seen.elapsed, |at| seen.elapsed.saturating_sub(at));
     match seen.journal.phase() {
-        Phase::Staging | Phase::Gathering => seen.elapsed > seen.terms.stage,
-        Phase::Stopping | Phase::Exchanging => since_stop > seen.terms.prepare.min(seen.terms.outage),
-        Phase::Serving | Phase::InDoubt => since_stop > seen.terms.outage,
-        Phase::Leaving | Phase::Obeying(_) | Phase::Over(_) => false,
+        ProtocolPhase::Staging | ProtocolPhase::Gathering => seen.elapsed > seen.terms.stage,
+        ProtocolPhase::Stopping | ProtocolPhase::Exchanging => since_stop > seen.terms.prepare.min(seen.terms.outage),
+        ProtocolPhase::Serving | ProtocolPhase::InDoubt => since_stop > seen.terms.outage,
+        ProtocolPhase::Leaving | ProtocolPhase::Obeying(_) | ProtocolPhase::Over(_) => false,
     }
 }

@@ -10,17 +10,20 @@ use lifeboat_crds::journal::{Journal, JournalError};
 use lifeboat_crds::mark::{Outcome, Verdict};
 use lifeboat_crds::order::EtcdClusterId;
 
-use crate::ledger::{Ledger, Phase};
+use crate::journal_summary::{JournalSummary, ProtocolPhase};
 
 // The names of release 0.1.0.
 #[doc(hidden)]
-pub use self::{BootVerdict as Boot, GuardVerdict as Guard};
+pub use self::{
+    BootVerdict as Boot, GuardVerdict as Guard, LocalJournalState as JournalSeen, ObservedGuardState as GuardSeen,
+    ObservedOrders as OrdersSeen, OrderSummary as OrderFacts,
+};
 
 /// How long the store may be silent before the peers are asked instead.
 pub const STORE_PATIENCE: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug)]
-pub struct GuardSeen<'a> {
+pub struct ObservedGuardState<'a> {
     /// Cluster id in the data directory; `None` where there is no data.
     pub own_cluster: Option<EtcdClusterId>,
     /// An empty directory becomes a new cluster of this member alone, without any error: `--initial-cluster` names
@@ -28,39 +31,39 @@ pub struct GuardSeen<'a> {
     /// made asks the others first.
     pub begins_cluster: bool,
     /// Orders in the store: all of them, not only the newest.
-    pub orders: OrdersSeen<'a>,
+    pub orders: ObservedOrders<'a>,
     pub peers: &'a [EtcdClusterId],
     /// The newest journal of this node ended by a human's word.
     pub ended_by_hand: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub enum OrdersSeen<'a> {
+pub enum ObservedOrders<'a> {
     Silent(Duration),
     /// The authentic ones.
-    Answers(&'a [OrderFacts]),
+    Answers(&'a [OrderSummary]),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct OrderFacts {
+pub struct OrderSummary {
     pub old_cluster: EtcdClusterId,
     pub names_me_lost: bool,
     pub decision: Option<Verdict>,
-    pub journal: JournalSeen,
+    pub journal: LocalJournalState,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum JournalSeen {
+pub enum LocalJournalState {
     None,
     /// It is damaged, or of a later version that has not ended.
     Unreadable,
-    At(Phase),
+    At(ProtocolPhase),
 }
 
-impl JournalSeen {
+impl LocalJournalState {
     pub fn of(journal: &Result<Journal, JournalError>) -> Self {
         match journal {
-            Ok(journal) => Self::At(Ledger::from(journal).phase()),
+            Ok(journal) => Self::At(JournalSummary::from(journal).phase()),
             Err(_) => Self::Unreadable,
         }
     }
@@ -68,15 +71,17 @@ impl JournalSeen {
     /// Whether this node may hold what a Commit is about: then its executor knows better than the guard.
     const fn takes_part_in_a_commit(self) -> bool {
         match self {
-            Self::At(Phase::InDoubt | Phase::Obeying(_) | Phase::Over(Outcome::Committed)) => true,
+            Self::At(ProtocolPhase::InDoubt | ProtocolPhase::Obeying(_) | ProtocolPhase::Over(Outcome::Committed)) => {
+                true
+            }
             Self::At(
-                Phase::Staging
-                | Phase::Gathering
-                | Phase::Stopping
-                | Phase::Exchanging
-                | Phase::Serving
-                | Phase::Leaving
-                | Phase::Over(Outcome::RolledBack),
+                ProtocolPhase::Staging
+                | ProtocolPhase::Gathering
+                | ProtocolPhase::Stopping
+                | ProtocolPhase::Exchanging
+                | ProtocolPhase::Serving
+                | ProtocolPhase::Leaving
+                | ProtocolPhase::Over(Outcome::RolledBack),
             )
             | Self::None
             | Self::Unreadable => false,
@@ -102,27 +107,27 @@ pub enum HoldReason {
     Asking,
 }
 
-pub fn decide_guard(seen: &GuardSeen<'_>) -> GuardVerdict {
-    let GuardSeen { own_cluster, begins_cluster, orders, peers, ended_by_hand } = *seen;
+pub fn decide_guard(seen: &ObservedGuardState<'_>) -> GuardVerdict {
+    let ObservedGuardState { own_cluster, begins_cluster, orders, peers, ended_by_hand } = *seen;
     let is_elsewhere = match own_cluster {
         Some(own) => peers.iter().any(|peer| *peer != own),
         // A master without data that joins is what the peers wait for; only an empty cluster beside theirs must not be.
         None => begins_cluster && !peers.is_empty(),
     };
     match orders {
-        OrdersSeen::Answers(orders) => {
+        ObservedOrders::Answers(orders) => {
             let reason = orders.iter().find_map(|order| reason_to_hold(*order, own_cluster, begins_cluster));
             reason.map_or(GuardVerdict::Start, GuardVerdict::Hold)
         }
-        OrdersSeen::Silent(_) if ended_by_hand => GuardVerdict::Start,
-        OrdersSeen::Silent(since) if since < STORE_PATIENCE => GuardVerdict::Hold(HoldReason::Asking),
-        OrdersSeen::Silent(_) if is_elsewhere => GuardVerdict::Hold(HoldReason::PeersElsewhere),
-        OrdersSeen::Silent(_) => GuardVerdict::Start,
+        ObservedOrders::Silent(_) if ended_by_hand => GuardVerdict::Start,
+        ObservedOrders::Silent(since) if since < STORE_PATIENCE => GuardVerdict::Hold(HoldReason::Asking),
+        ObservedOrders::Silent(_) if is_elsewhere => GuardVerdict::Hold(HoldReason::PeersElsewhere),
+        ObservedOrders::Silent(_) => GuardVerdict::Start,
     }
 }
 
-fn reason_to_hold(order: OrderFacts, own_cluster: Option<EtcdClusterId>, begins_cluster: bool) -> Option<HoldReason> {
-    let OrderFacts { old_cluster, names_me_lost, decision, journal } = order;
+fn reason_to_hold(order: OrderSummary, own_cluster: Option<EtcdClusterId>, begins_cluster: bool) -> Option<HoldReason> {
+    let OrderSummary { old_cluster, names_me_lost, decision, journal } = order;
     if journal.takes_part_in_a_commit() {
         return None;
     }
@@ -144,21 +149,21 @@ pub enum BootVerdict {
     HoldAll,
 }
 
-pub fn may_boot(journal: &Ledger) -> BootVerdict {
+pub fn may_boot(journal: &JournalSummary) -> BootVerdict {
     let runs_as_configured = journal.quiesced_at.is_none() || journal.released || journal.given_back_at.is_some();
     if runs_as_configured {
         return BootVerdict::Clear;
     }
     match journal.phase() {
-        Phase::Over(_) => BootVerdict::Clear,
-        Phase::Staging
-        | Phase::Gathering
-        | Phase::Stopping
-        | Phase::Exchanging
-        | Phase::Serving
-        | Phase::InDoubt
-        | Phase::Leaving
-        | Phase::Obeying(_) => BootVerdict::HoldAll,
+        ProtocolPhase::Over(_) => BootVerdict::Clear,
+        ProtocolPhase::Staging
+        | ProtocolPhase::Gathering
+        | ProtocolPhase::Stopping
+        | ProtocolPhase::Exchanging
+        | ProtocolPhase::Serving
+        | ProtocolPhase::InDoubt
+        | ProtocolPhase::Leaving
+        | ProtocolPhase::Obeying(_) => BootVerdict::HoldAll,
     }
 }
 

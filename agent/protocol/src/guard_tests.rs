@@ -6,20 +6,20 @@ use super::*;
 const OLD: EtcdClusterId = EtcdClusterId(1);
 const NEW: EtcdClusterId = EtcdClusterId(2);
 
-fn order(names_me_lost: bool, decision: Option<Verdict>) -> OrderFacts {
-    OrderFacts { old_cluster: OLD, names_me_lost, decision, journal: JournalSeen::None }
+fn order(names_me_lost: bool, decision: Option<Verdict>) -> OrderSummary {
+    OrderSummary { old_cluster: OLD, names_me_lost, decision, journal: LocalJournalState::None }
 }
 
-const FIRST: GuardSeen<'static> = GuardSeen {
+const FIRST: ObservedGuardState<'static> = ObservedGuardState {
     own_cluster: Some(OLD),
     begins_cluster: true,
-    orders: OrdersSeen::Silent(STORE_PATIENCE),
+    orders: ObservedOrders::Silent(STORE_PATIENCE),
     peers: &[],
     ended_by_hand: false,
 };
 
-fn guard(own_cluster: Option<EtcdClusterId>, orders: &[OrderFacts]) -> GuardVerdict {
-    decide_guard(&GuardSeen { own_cluster, orders: OrdersSeen::Answers(orders), ..FIRST })
+fn guard(own_cluster: Option<EtcdClusterId>, orders: &[OrderSummary]) -> GuardVerdict {
+    decide_guard(&ObservedGuardState { own_cluster, orders: ObservedOrders::Answers(orders), ..FIRST })
 }
 
 #[test]
@@ -46,23 +46,31 @@ fn journal(records: &[Record]) -> Journal {
 #[test]
 fn only_a_node_that_may_hold_the_committed_data_is_left_to_its_executor() {
     let sleeper = GuardVerdict::Hold(HoldReason::Sleeper);
-    let at = |journal| guard(Some(OLD), &[OrderFacts { journal, ..order(false, Some(Verdict::Commit)) }]);
-    for phase in [Phase::InDoubt, Phase::Obeying(Verdict::Commit), Phase::Over(Outcome::Committed)] {
-        assert_eq!(at(JournalSeen::At(phase)), GuardVerdict::Start, "{phase:?}: the executor knows better");
+    let at = |journal| guard(Some(OLD), &[OrderSummary { journal, ..order(false, Some(Verdict::Commit)) }]);
+    for phase in
+        [ProtocolPhase::InDoubt, ProtocolPhase::Obeying(Verdict::Commit), ProtocolPhase::Over(Outcome::Committed)]
+    {
+        assert_eq!(at(LocalJournalState::At(phase)), GuardVerdict::Start, "{phase:?}: the executor knows better");
     }
-    for phase in [Phase::Staging, Phase::Gathering, Phase::Serving, Phase::Leaving, Phase::Over(Outcome::RolledBack)] {
-        assert_eq!(at(JournalSeen::At(phase)), sleeper, "{phase:?}");
+    for phase in [
+        ProtocolPhase::Staging,
+        ProtocolPhase::Gathering,
+        ProtocolPhase::Serving,
+        ProtocolPhase::Leaving,
+        ProtocolPhase::Over(Outcome::RolledBack),
+    ] {
+        assert_eq!(at(LocalJournalState::At(phase)), sleeper, "{phase:?}");
     }
-    let damaged = JournalSeen::of(&Err(JournalError::Damaged { line: 3 }));
+    let damaged = LocalJournalState::of(&Err(JournalError::Damaged { line: 3 }));
     assert_eq!(at(damaged), sleeper, "what it promised is not known");
     let elsewhere = Ok(Journal::EndedElsewhere { restore_id: None, outcome: Outcome::Committed });
-    assert_eq!(at(JournalSeen::of(&elsewhere)), GuardVerdict::Start);
-    assert_eq!(at(JournalSeen::of(&Ok(journal(&[Record::Staged])))), sleeper);
+    assert_eq!(at(LocalJournalState::of(&elsewhere)), GuardVerdict::Start);
+    assert_eq!(at(LocalJournalState::of(&Ok(journal(&[Record::Staged])))), sleeper);
 }
 
 #[test]
 fn any_order_counts_not_only_the_newest() {
-    let orders = [order(false, Some(Verdict::Commit)), OrderFacts { old_cluster: NEW, ..order(false, None) }];
+    let orders = [order(false, Some(Verdict::Commit)), OrderSummary { old_cluster: NEW, ..order(false, None) }];
     assert_eq!(guard(Some(OLD), &orders), GuardVerdict::Hold(HoldReason::Sleeper));
 }
 
@@ -79,8 +87,8 @@ fn an_undecided_order_holds_whom_it_calls_lost_wiped_or_not() {
 #[test]
 fn a_silent_store_makes_the_guard_ask_the_peers() {
     let seen = |since, peers| {
-        let orders = OrdersSeen::Silent(since);
-        decide_guard(&GuardSeen { orders, peers, ..FIRST })
+        let orders = ObservedOrders::Silent(since);
+        decide_guard(&ObservedGuardState { orders, peers, ..FIRST })
     };
     assert_eq!(seen(Duration::from_secs(9), &[]), GuardVerdict::Hold(HoldReason::Asking));
     assert_eq!(
@@ -90,38 +98,38 @@ fn a_silent_store_makes_the_guard_ask_the_peers() {
     );
     assert_eq!(seen(STORE_PATIENCE, &[OLD]), GuardVerdict::Start);
     assert_eq!(seen(STORE_PATIENCE, &[OLD, NEW]), GuardVerdict::Hold(HoldReason::PeersElsewhere));
-    let by_hand = GuardSeen { peers: &[NEW], ended_by_hand: true, ..FIRST };
+    let by_hand = ObservedGuardState { peers: &[NEW], ended_by_hand: true, ..FIRST };
     assert_eq!(decide_guard(&by_hand), GuardVerdict::Start, "peers in doubt still run the new data");
 }
 
 #[test]
 fn a_master_without_data_joins_its_peers_and_begins_no_cluster_beside_them() {
     let (first, joins) = (
-        GuardSeen { own_cluster: None, peers: &[NEW, NEW], ..FIRST },
-        GuardSeen { own_cluster: None, peers: &[NEW, NEW], begins_cluster: false, ..FIRST },
+        ObservedGuardState { own_cluster: None, peers: &[NEW, NEW], ..FIRST },
+        ObservedGuardState { own_cluster: None, peers: &[NEW, NEW], begins_cluster: false, ..FIRST },
     );
     assert_eq!(decide_guard(&joins), GuardVerdict::Start, "kubeadm join waits for this etcd");
     assert_eq!(decide_guard(&first), GuardVerdict::Hold(HoldReason::PeersElsewhere));
     assert_eq!(
-        decide_guard(&GuardSeen { peers: &[], ..first }),
+        decide_guard(&ObservedGuardState { peers: &[], ..first }),
         GuardVerdict::Start,
         "kubeadm init makes the first master"
     );
     let orders = [order(true, Some(Verdict::Commit))];
-    let answers = OrdersSeen::Answers(&orders);
+    let answers = ObservedOrders::Answers(&orders);
     assert_eq!(
-        decide_guard(&GuardSeen { orders: answers, ..joins }),
+        decide_guard(&ObservedGuardState { orders: answers, ..joins }),
         GuardVerdict::Start,
         "it was wiped, as it should be"
     );
-    assert_eq!(decide_guard(&GuardSeen { orders: answers, ..first }), GuardVerdict::Hold(HoldReason::Sleeper));
+    assert_eq!(decide_guard(&ObservedGuardState { orders: answers, ..first }), GuardVerdict::Hold(HoldReason::Sleeper));
 }
 
 #[test]
 fn a_node_that_stopped_starts_nothing_at_boot_until_it_is_done() {
     let at = |records: &[Record]| {
         let Journal::Entries { entries, good: _ } = journal(records) else { unreachable!("it has entries") };
-        may_boot(&Ledger::sum(&entries))
+        may_boot(&JournalSummary::sum(&entries))
     };
     assert_eq!(at(&[]), BootVerdict::Clear);
     assert_eq!(at(&[Record::Staged]), BootVerdict::Clear);

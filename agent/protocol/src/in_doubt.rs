@@ -8,17 +8,17 @@ use crate::barrier;
 use crate::fully_stopped;
 use crate::give_up;
 use crate::learn_decision::{self, KnownDecision};
-use crate::next::{Effect, NextStep, WaitReason};
-use crate::observed::{DecisionSeen, EtcdState, Observed, StoreReading, StoreView};
+use crate::next_step::{Effect, NextStep, WaitReason};
+use crate::observed::{DecisionInStore, EtcdState, Observed, StoreReading, StoreView};
 use crate::serve;
 
 /// Learns the decision, or has one made. This node's own safety goes before both: whatever the store does, no API
 /// server runs beside undecided data and nobody gets at the old.
 pub(crate) fn await_decision(seen: &Observed<'_>) -> NextStep {
-    if let Some(next) = safety(seen) {
+    if let Some(next) = next_safety_step(seen) {
         return next;
     }
-    match learn_decision::known(seen) {
+    match learn_decision::known_decision(seen) {
         KnownDecision::Decided(verdict, from) => return learn_decision::learn(verdict, from),
         KnownDecision::Contradicts => return NextStep::Wait(WaitReason::Contradiction),
         KnownDecision::Nothing => {}
@@ -39,10 +39,10 @@ pub(crate) fn await_decision(seen: &Observed<'_>) -> NextStep {
 }
 
 /// What is missing on this node for undecided data to be left to itself.
-pub(crate) fn safety(seen: &Observed<'_>) -> Option<NextStep> {
+pub(crate) fn next_safety_step(seen: &Observed<'_>) -> Option<NextStep> {
     match seen.host.etcd {
         EtcdState::Alone => fully_stopped::missing_beside_new(&seen.host),
-        EtcdState::Stopped | EtcdState::Full => fully_stopped::missing(&seen.host),
+        EtcdState::Stopped | EtcdState::Full => fully_stopped::next_stop_step(&seen.host),
     }
 }
 
@@ -99,7 +99,7 @@ fn reason_to_wait(seen: &Observed<'_>) -> WaitReason {
     match seen.store {
         StoreView::Silent if seen.journal.surrendered => WaitReason::Hand,
         StoreView::Silent => WaitReason::Doubt,
-        StoreView::Answers(StoreReading { order: _, decision: DecisionSeen::Forged, marks: _ }) => {
+        StoreView::Answers(StoreReading { order: _, decision: DecisionInStore::Forged, marks: _ }) => {
             WaitReason::ForgedDecision
         }
         StoreView::Answers(reading) => match learn_decision::undecided(seen) {

@@ -5,10 +5,10 @@ use lifeboat_crds::journal::{DecisionSource, Record};
 use lifeboat_crds::mark::{Reason, Verdict};
 
 use crate::barrier::{self, MarkedDecision};
-use crate::ledger::Ledger;
+use crate::journal_summary::JournalSummary;
 use crate::manual_decision::ManualVerdictContent;
-use crate::next::{NextStep, WaitReason};
-use crate::observed::{DecisionSeen, Observed, OrderSeen, StoreReading, StoreView};
+use crate::next_step::{NextStep, WaitReason};
+use crate::observed::{DecisionInStore, Observed, OrderInStore, StoreReading, StoreView};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum KnownDecision {
@@ -19,18 +19,20 @@ pub(crate) enum KnownDecision {
 
 /// The decision this node can learn now. The store goes first: what lies there is what the others read. Where it lost
 /// `decision.json`, members that learnt it or ended by it still say so.
-pub(crate) fn known(seen: &Observed<'_>) -> KnownDecision {
+pub(crate) fn known_decision(seen: &Observed<'_>) -> KnownDecision {
     let told = match seen.store {
-        StoreView::Answers(StoreReading { order: _, decision: DecisionSeen::Made(verdict), marks }) => {
+        StoreView::Answers(StoreReading { order: _, decision: DecisionInStore::Made(verdict), marks }) => {
             if barrier::has_ended_by(marks, verdict.other()) {
                 MarkedDecision::Both
             } else {
                 MarkedDecision::One(verdict)
             }
         }
-        StoreView::Answers(StoreReading { order: _, decision: DecisionSeen::Absent | DecisionSeen::Forged, marks }) => {
-            barrier::told(marks)
-        }
+        StoreView::Answers(StoreReading {
+            order: _,
+            decision: DecisionInStore::Absent | DecisionInStore::Forged,
+            marks,
+        }) => barrier::decision_in_marks(marks),
         StoreView::Silent => MarkedDecision::Nothing,
     };
     match told {
@@ -65,23 +67,25 @@ pub(crate) fn learn(verdict: Verdict, from: DecisionSource) -> NextStep {
 /// store is silent or takes no write, what was learnt is carried out as it is.
 pub(crate) fn confirm(seen: &Observed<'_>, verdict: Verdict) -> NextStep {
     let StoreView::Answers(reading) = seen.store else { return NextStep::Record(Record::IntendObeyed) };
-    let is_shown = barrier::own(reading.marks, seen.terms.seat).learned == Some(verdict);
+    let is_shown = barrier::own_marks(reading.marks, seen.terms.seat).learned == Some(verdict);
     match (reading.order, reading.decision) {
         // A human's word, or a decision that was lost before anybody carried it out: what lies in the store counts.
-        (_, DecisionSeen::Made(other)) if other != verdict => learn(other, DecisionSource::Store),
+        (_, DecisionInStore::Made(other)) if other != verdict => learn(other, DecisionSource::Store),
         _ if seen.refused => NextStep::Record(Record::IntendObeyed),
-        (OrderSeen::Sealed, DecisionSeen::Absent) => repeat(seen.journal, verdict),
+        (OrderInStore::Sealed, DecisionInStore::Absent) => repeat(seen.journal, verdict),
         // Nobody can decide while the order is away or something else lies in the decision's place.
-        (_, DecisionSeen::Made(_) | DecisionSeen::Forged) | (OrderSeen::Missing | OrderSeen::Other, _) if is_shown => {
+        (_, DecisionInStore::Made(_) | DecisionInStore::Forged) | (OrderInStore::Missing | OrderInStore::Other, _)
+            if is_shown =>
+        {
             NextStep::Record(Record::IntendObeyed)
         }
-        (_, DecisionSeen::Made(_) | DecisionSeen::Forged) | (OrderSeen::Missing | OrderSeen::Other, _) => {
+        (_, DecisionInStore::Made(_) | DecisionInStore::Forged) | (OrderInStore::Missing | OrderInStore::Other, _) => {
             NextStep::Wait(WaitReason::Shown)
         }
     }
 }
 
-pub(crate) fn repeat(journal: &Ledger, verdict: Verdict) -> NextStep {
+pub(crate) fn repeat(journal: &JournalSummary, verdict: Verdict) -> NextStep {
     let reason = match (journal.learned, journal.left) {
         (Some((_, DecisionSource::Hand)), _) => Reason::ByHand,
         (Some((_, DecisionSource::Store)), _) => Reason::DecidedBefore,
@@ -96,9 +100,9 @@ pub(crate) fn repeat(journal: &Ledger, verdict: Verdict) -> NextStep {
 pub(crate) fn undecided<'a>(seen: &Observed<'a>) -> Option<StoreReading<'a>> {
     match seen.store {
         StoreView::Answers(reading) => match (reading.order, reading.decision) {
-            (OrderSeen::Sealed, DecisionSeen::Absent) => Some(reading),
-            (OrderSeen::Sealed, DecisionSeen::Made(_) | DecisionSeen::Forged)
-            | (OrderSeen::Missing | OrderSeen::Other, _) => None,
+            (OrderInStore::Sealed, DecisionInStore::Absent) => Some(reading),
+            (OrderInStore::Sealed, DecisionInStore::Made(_) | DecisionInStore::Forged)
+            | (OrderInStore::Missing | OrderInStore::Other, _) => None,
         },
         StoreView::Silent => None,
     }

@@ -15,39 +15,48 @@ mod fully_stopped;
 mod give_up;
 pub mod guard;
 mod in_doubt;
+pub mod journal_summary;
 mod learn_decision;
-pub mod ledger;
 pub mod manual_decision;
 mod marks;
 pub mod member;
-pub mod next;
+pub mod member_index;
+pub mod next_step;
 pub mod observed;
+pub mod order_terms;
 mod prepare;
 mod quiesce;
 mod release;
 mod roll_back;
-pub mod seat;
 mod serve;
 mod stage;
 pub mod start;
-pub mod terms;
 mod without_data;
 
 use std::time::Duration;
 
 use lifeboat_crds::mark::Verdict;
 
-use crate::next::DataSide;
+use crate::next_step::DataSide;
 
-pub use ledger::{Ledger, Phase};
-#[doc(hidden)]
-pub use manual_decision as hand;
-#[doc(hidden)]
-pub use next::{Decision, Next, Wait};
-pub use next::{Effect, NextStep, StepDecision, WaitReason};
+pub use journal_summary::{JournalSummary, ProtocolPhase};
+pub use member_index::{MemberIndex, MemberSet};
+pub use next_step::{Effect, NextStep, StepDecision, WaitReason};
 pub use observed::Observed;
-pub use seat::{Seat, Seats};
-pub use terms::Terms;
+pub use order_terms::OrderTerms;
+
+// The names of release 0.1.0.
+#[doc(hidden)]
+pub use self::{
+    journal_summary as ledger,
+    journal_summary::{Ledger, Phase},
+    manual_decision as hand, member_index as seat,
+    member_index::{Seat, Seats},
+    next_step as next,
+    next_step::{Decision, Next, Wait},
+    order_terms as terms,
+    order_terms::Terms,
+};
 
 /// Longest time on this node that is not in its journal: what a deadline may grow by each time the executor dies.
 pub const KEEP_TIME_EVERY: Duration = Duration::from_secs(10);
@@ -55,7 +64,7 @@ pub const KEEP_TIME_EVERY: Duration = Duration::from_secs(10);
 pub fn decide(seen: &Observed<'_>) -> StepDecision {
     let seen = &without_data::without_old(*seen);
     let next = if contradicts(seen) { NextStep::Wait(WaitReason::Contradiction) } else { step(seen) };
-    StepDecision { next, mark: marks::due(seen) }
+    StepDecision { next, mark: marks::due_mark(seen) }
 }
 
 /// Whether `Record::Waited` must be written before anything is done. Deadlines run on time kept in the journal, so an
@@ -65,33 +74,36 @@ pub fn decide(seen: &Observed<'_>) -> StepDecision {
 /// about this node's own safety would wait for ever.
 pub fn is_time_due(seen: &Observed<'_>) -> bool {
     let runs = match seen.journal.phase() {
-        Phase::Staging | Phase::Gathering | Phase::Stopping | Phase::Exchanging | Phase::Serving | Phase::InDoubt => {
-            !give_up::is_late(seen)
+        ProtocolPhase::Staging
+        | ProtocolPhase::Gathering
+        | ProtocolPhase::Stopping
+        | ProtocolPhase::Exchanging
+        | ProtocolPhase::Serving
+        | ProtocolPhase::InDoubt => !give_up::is_late(seen),
+        ProtocolPhase::Leaving | ProtocolPhase::Obeying(Verdict::Rollback) => {
+            fully_running::is_waited_for(seen, roll_back::OLD_RUNS_WITHIN)
         }
-        Phase::Leaving | Phase::Obeying(Verdict::Rollback) => {
-            fully_running::is_waited_for(seen, roll_back::RUNS_WITHIN)
-        }
-        Phase::Obeying(Verdict::Commit) => fully_running::is_waited_for(seen, release::RUNS_WITHIN),
-        Phase::Over(_) => false,
+        ProtocolPhase::Obeying(Verdict::Commit) => fully_running::is_waited_for(seen, release::RESTORED_RUNS_WITHIN),
+        ProtocolPhase::Over(_) => false,
     };
     runs && seen.elapsed.saturating_sub(seen.journal.elapsed) >= KEEP_TIME_EVERY
 }
 
 fn step(seen: &Observed<'_>) -> NextStep {
     match seen.journal.phase() {
-        Phase::Staging => give_up::leave_or(seen, stage::stage),
-        Phase::Gathering => give_up::leave_or(seen, stage::gather),
-        Phase::Stopping => give_up::leave_or(seen, quiesce::stop),
-        Phase::Exchanging => give_up::leave_or(seen, prepare::exchange),
-        Phase::Serving => give_up::leave_or(seen, serve::serve),
-        Phase::InDoubt => in_doubt::await_decision(seen),
+        ProtocolPhase::Staging => give_up::leave_or(seen, stage::stage),
+        ProtocolPhase::Gathering => give_up::leave_or(seen, stage::gather),
+        ProtocolPhase::Stopping => give_up::leave_or(seen, quiesce::stop),
+        ProtocolPhase::Exchanging => give_up::leave_or(seen, prepare::exchange),
+        ProtocolPhase::Serving => give_up::leave_or(seen, serve::serve),
+        ProtocolPhase::InDoubt => in_doubt::await_decision(seen),
         // One that was never Verified need not ask: no Commit can exist.
-        Phase::Obeying(verdict) if seen.journal.in_doubt && !seen.journal.obeys => {
-            in_doubt::safety(seen).unwrap_or_else(|| learn_decision::confirm(seen, verdict))
+        ProtocolPhase::Obeying(verdict) if seen.journal.in_doubt && !seen.journal.obeys => {
+            in_doubt::next_safety_step(seen).unwrap_or_else(|| learn_decision::confirm(seen, verdict))
         }
-        Phase::Leaving | Phase::Obeying(Verdict::Rollback) => roll_back::put_back(seen),
-        Phase::Obeying(Verdict::Commit) => release::release(seen),
-        Phase::Over(outcome) => after_end::finish(seen, outcome),
+        ProtocolPhase::Leaving | ProtocolPhase::Obeying(Verdict::Rollback) => roll_back::put_back(seen),
+        ProtocolPhase::Obeying(Verdict::Commit) => release::release(seen),
+        ProtocolPhase::Over(outcome) => after_end::finish(seen, outcome),
     }
 }
 

@@ -9,12 +9,12 @@
 
 use lifeboat_crds::mark::{Outcome, Verdict};
 
-use crate::ledger::Ledger;
-use crate::seat::{Seat, Seats};
+use crate::journal_summary::JournalSummary;
+use crate::member_index::{MemberIndex, MemberSet};
 
 // The names of release 0.1.0.
 #[doc(hidden)]
-pub use self::{JournalJudgement as Judgement, ManualVerdict as Word};
+pub use self::{JournalJudgement as Judgement, ManualVerdict as Word, judge_journals as judge};
 
 /// What a human brings to a node. Only [`judge`] and an authentic decision make one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -49,16 +49,16 @@ impl ManualVerdict {
 pub enum JournalJudgement {
     /// This, to every node. Where both decisions were attempted it tells them to go on with the store.
     Tell(ManualVerdict),
-    Missing(Seats),
+    Missing(MemberSet),
     /// These may still write a decision: `lifeboat restore decide --surrender` there first.
-    NotSurrendered(Seats),
+    NotSurrendered(MemberSet),
     /// One journal proves Commit, another Rollback. No node that keeps to the protocol wrote that: compare the journals
     /// with docs/restore-protocol.md, Damage, before anything is started.
     Contradiction,
 }
 
 /// Judges the journals of all members, by seat; `None` for one that is not at hand.
-pub fn judge(journals: &[Option<Ledger>]) -> JournalJudgement {
+pub fn judge_journals(journals: &[Option<JournalSummary>]) -> JournalJudgement {
     let proves = |verdict| journals.iter().flatten().any(|journal| proven(journal) == Some(verdict));
     match (proves(Verdict::Commit), proves(Verdict::Rollback)) {
         (true, true) => return JournalJudgement::Contradiction,
@@ -82,14 +82,14 @@ pub fn judge(journals: &[Option<Ledger>]) -> JournalJudgement {
     }))
 }
 
-fn proven(journal: &Ledger) -> Option<Verdict> {
+fn proven(journal: &JournalSummary) -> Option<Verdict> {
     let learned = journal.learned.map(|(verdict, _)| verdict);
     // It was never Verified, so nobody can ever have seen all Verified.
     let left = journal.left.map(|_| Verdict::Rollback);
     journal.ended.map(Outcome::verdict).or(learned).or(left)
 }
 
-fn seats(journals: &[Option<Ledger>], holds: fn(&Option<Ledger>) -> bool) -> Seats {
+fn seats(journals: &[Option<JournalSummary>], holds: fn(&Option<JournalSummary>) -> bool) -> MemberSet {
     let numbered = journals.iter().zip(0..);
-    numbered.filter(|(journal, _)| holds(journal)).map(|(_, seat)| Seat(seat)).collect()
+    numbered.filter(|(journal, _)| holds(journal)).map(|(_, seat)| MemberIndex(seat)).collect()
 }

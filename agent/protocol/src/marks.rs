@@ -6,13 +6,13 @@
 use lifeboat_crds::mark::Claim;
 
 use crate::barrier;
-use crate::next::DataSide;
+use crate::next_step::DataSide;
 use crate::observed::{MemberMarks, Observed, StagingState, StoreView};
 
 /// The first mark that is due and not in the store; else the one whose counter tells that this node lives.
-pub(crate) fn due(seen: &Observed<'_>) -> Option<Claim> {
+pub(crate) fn due_mark(seen: &Observed<'_>) -> Option<Claim> {
     let own = match seen.store {
-        StoreView::Answers(reading) => barrier::own(reading.marks, seen.terms.seat),
+        StoreView::Answers(reading) => barrier::own_marks(reading.marks, seen.terms.seat),
         StoreView::Silent => return None,
     };
     let journal = seen.journal;

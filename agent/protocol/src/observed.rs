@@ -6,23 +6,24 @@ use lifeboat_crds::journal::Inodes;
 use lifeboat_crds::mark::{Claim, Outcome, ServedFacts, Verdict};
 use lifeboat_crds::order::EtcdClusterId;
 
-use crate::ledger::Ledger;
+use crate::journal_summary::JournalSummary;
 use crate::manual_decision::ManualVerdict;
-use crate::next::{DataSide, Effect};
-use crate::terms::Terms;
+use crate::next_step::{DataSide, Effect};
+use crate::order_terms::OrderTerms;
 
 // The names of release 0.1.0.
 #[doc(hidden)]
 pub use self::{
-    AdministratorRequests as Wishes, DatabaseLocks as Locks, EtcdState as Etcd, FailedEffect as Failure,
-    HostState as Host, MarkFreshness as Freshness, MemberMarks as Marks, PlacedTree as Lies, PlacedTrees as Placed,
-    StagingState as Staging, StoreReading as Reading, StoreView as Store,
+    AdministratorRequests as Wishes, DatabaseLocks as Locks, DecisionInStore as DecisionSeen, EtcdState as Etcd,
+    FailedEffect as Failure, HostState as Host, MarkFreshness as Freshness, MemberMarks as Marks,
+    OrderInStore as OrderSeen, PlacedTree as Lies, PlacedTrees as Placed, StagingState as Staging,
+    StoreReading as Reading, StoreView as Store,
 };
 
 #[derive(Clone, Copy, Debug)]
 pub struct Observed<'a> {
-    pub terms: &'a Terms,
-    pub journal: &'a Ledger,
+    pub terms: &'a OrderTerms,
+    pub journal: &'a JournalSummary,
     pub host: HostState,
     pub store: StoreView<'a>,
     /// A member that the order calls lost answers on its peer URL.
@@ -145,13 +146,13 @@ pub enum StoreView<'a> {
 /// What was read from the store. Only what is authentic is in here.
 #[derive(Clone, Copy, Debug)]
 pub struct StoreReading<'a> {
-    pub order: OrderSeen,
-    pub decision: DecisionSeen,
+    pub order: OrderInStore,
+    pub decision: DecisionInStore,
     pub marks: &'a [MemberMarks],
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum OrderSeen {
+pub enum OrderInStore {
     /// With the sealed digest.
     Sealed,
     Missing,
@@ -159,7 +160,7 @@ pub enum OrderSeen {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum DecisionSeen {
+pub enum DecisionInStore {
     Absent,
     Made(Verdict),
     /// Something lies there that no member wrote. Nobody can decide until it is taken away.

@@ -5,12 +5,12 @@ use lifeboat_crds::journal::Record;
 use crate::barrier;
 use crate::fully_stopped;
 use crate::learn_decision;
-use crate::next::{DataSide, Effect, ExchangedTree, NextStep, WaitReason};
+use crate::next_step::{DataSide, Effect, ExchangedTree, NextStep, WaitReason};
 use crate::observed::{Observed, PlacedTree, PlacedTrees};
 use crate::stage::wait_for_store;
 
 pub(crate) fn exchange(seen: &Observed<'_>) -> NextStep {
-    if let Some(next) = fully_stopped::missing(&seen.host).or_else(|| place(seen.host.placed, DataSide::New)) {
+    if let Some(next) = fully_stopped::next_stop_step(&seen.host).or_else(|| place(seen.host.placed, DataSide::New)) {
         return next;
     }
     let Some(reading) = learn_decision::undecided(seen) else { return wait_for_store(seen) };

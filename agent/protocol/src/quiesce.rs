@@ -3,12 +3,12 @@
 use lifeboat_crds::journal::Record;
 
 use crate::fully_stopped;
-use crate::next::{NextStep, WaitReason};
+use crate::next_step::{NextStep, WaitReason};
 use crate::observed::Observed;
 
 /// Stops everything, then says durably which directories are about to be exchanged.
 pub(crate) fn stop(seen: &Observed<'_>) -> NextStep {
-    if let Some(next) = fully_stopped::missing(&seen.host) {
+    if let Some(next) = fully_stopped::next_stop_step(&seen.host) {
         return next;
     }
     match seen.host.inodes {

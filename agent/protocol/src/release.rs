@@ -7,13 +7,13 @@ use lifeboat_crds::mark::Outcome;
 
 use crate::fully_running;
 use crate::fully_stopped;
-use crate::next::{DataSide, Effect, NextStep, WaitReason};
+use crate::next_step::{DataSide, Effect, NextStep, WaitReason};
 use crate::observed::{EtcdState, Observed};
 use crate::serve;
 
 /// How long is waited for a control plane whose etcd serves the restored data. The kubelet waits up to five minutes
 /// between two starts of a container that ends by itself.
-pub(crate) const RUNS_WITHIN: Duration = Duration::from_secs(900);
+pub(crate) const RESTORED_RUNS_WITHIN: Duration = Duration::from_secs(900);
 
 pub(crate) fn release(seen: &Observed<'_>) -> NextStep {
     let (journal, host) = (seen.journal, &seen.host);
@@ -36,7 +36,7 @@ pub(crate) fn release(seen: &Observed<'_>) -> NextStep {
     match host.etcd {
         // A kubelet that is slow has all it needs: taken away again, it would begin anew.
         EtcdState::Stopped if host.given_back => NextStep::Wait(WaitReason::Whole),
-        EtcdState::Full if host.given_back => fully_running::await_programs(seen, RUNS_WITHIN),
+        EtcdState::Full if host.given_back => fully_running::await_programs(seen, RESTORED_RUNS_WITHIN),
         EtcdState::Stopped | EtcdState::Alone | EtcdState::Full => fully_running::start_everything(host),
     }
 }
@@ -50,7 +50,7 @@ fn hold(seen: &Observed<'_>) -> NextStep {
         EtcdState::Alone => {
             fully_stopped::missing_beside_new(&seen.host).unwrap_or(NextStep::Wait(WaitReason::Release))
         }
-        EtcdState::Stopped | EtcdState::Full => fully_stopped::missing(&seen.host)
+        EtcdState::Stopped | EtcdState::Full => fully_stopped::next_stop_step(&seen.host)
             .unwrap_or(NextStep::Carry(Effect::StartAlone { clients: serve::clients(seen.terms) })),
     }
 }

@@ -8,18 +8,18 @@ use lifeboat_crds::mark::Outcome;
 
 use crate::fully_running;
 use crate::fully_stopped;
-use crate::next::{DataSide, Effect, NextStep, WaitReason};
+use crate::next_step::{DataSide, Effect, NextStep, WaitReason};
 use crate::observed::{Observed, StagingState};
 use crate::prepare;
 
 /// How long is waited for everything to run on the old data. That may be what is broken: who restores because of it
 /// must be able to try again.
-pub(crate) const RUNS_WITHIN: Duration = Duration::from_secs(120);
+pub(crate) const OLD_RUNS_WITHIN: Duration = Duration::from_secs(120);
 
 pub(crate) fn put_back(seen: &Observed<'_>) -> NextStep {
     let host = &seen.host;
     if !host.placed.is(DataSide::Old) {
-        let back = fully_stopped::missing(host).or_else(|| prepare::place(host.placed, DataSide::Old));
+        let back = fully_stopped::next_stop_step(host).or_else(|| prepare::place(host.placed, DataSide::Old));
         return back.unwrap_or(NextStep::Wait(WaitReason::Contradiction));
     }
     // A node that never stopped anything has nothing to start.
@@ -41,7 +41,7 @@ fn start_again(seen: &Observed<'_>) -> Option<NextStep> {
     if journal.no_old_data {
         // On the master that `kubeadm init` made, an empty directory becomes an empty cluster, and the API server shows
         // it.
-        return fully_stopped::missing(host);
+        return fully_stopped::next_stop_step(host);
     }
     if fully_running::is_whole(host) || journal.left_down.is_some() {
         return None;
@@ -49,5 +49,5 @@ fn start_again(seen: &Observed<'_>) -> Option<NextStep> {
     if !host.given_back {
         return Some(fully_running::start_everything(host));
     }
-    Some(fully_running::await_programs(seen, RUNS_WITHIN))
+    Some(fully_running::await_programs(seen, OLD_RUNS_WITHIN))
 }

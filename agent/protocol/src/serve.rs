@@ -6,10 +6,10 @@ use lifeboat_crds::mark::{Reason, ServedFacts};
 use crate::barrier;
 use crate::fully_stopped;
 use crate::learn_decision;
-use crate::next::{Effect, EtcdClients, NextStep, WaitReason};
+use crate::next_step::{Effect, EtcdClients, NextStep, WaitReason};
 use crate::observed::{EtcdState, Observed};
+use crate::order_terms::OrderTerms;
 use crate::stage::wait_for_store;
-use crate::terms::Terms;
 
 pub(crate) fn serve(seen: &Observed<'_>) -> NextStep {
     if let Some(next) = run_alone(seen) {
@@ -39,7 +39,7 @@ fn compare(seen: &Observed<'_>, facts: ServedFacts) -> NextStep {
 
 /// A new cluster whose revisions lie above everything ever served. `bumpTo` itself lies above it, and is the revision
 /// that an untouched restored member answers with.
-fn is_restored(terms: &Terms, facts: ServedFacts) -> bool {
+fn is_restored(terms: &OrderTerms, facts: ServedFacts) -> bool {
     facts.cluster_id != terms.old_cluster_id && facts.revision >= terms.bump_to
 }
 
@@ -50,7 +50,7 @@ pub(crate) fn run_alone(seen: &Observed<'_>) -> Option<NextStep> {
     match seen.host.etcd {
         EtcdState::Alone => fully_stopped::missing_beside_new(&seen.host),
         EtcdState::Stopped | EtcdState::Full => {
-            Some(fully_stopped::missing(&seen.host).unwrap_or_else(|| start_alone(seen)))
+            Some(fully_stopped::next_stop_step(&seen.host).unwrap_or_else(|| start_alone(seen)))
         }
     }
 }
@@ -62,6 +62,6 @@ fn start_alone(seen: &Observed<'_>) -> NextStep {
     }
 }
 
-pub(crate) const fn clients(terms: &Terms) -> EtcdClients {
+pub(crate) const fn clients(terms: &OrderTerms) -> EtcdClients {
     if terms.loopback_api_servers { EtcdClients::Configured } else { EtcdClients::Loopback }
 }

@@ -6,8 +6,8 @@ use lifeboat_crds::order::OrderedSafety;
 
 use crate::barrier;
 use crate::learn_decision;
-use crate::next::{Effect, NextStep, WaitReason};
-use crate::observed::{DecisionSeen, Observed, StagingState, StoreView};
+use crate::next_step::{Effect, NextStep, WaitReason};
+use crate::observed::{DecisionInStore, Observed, StagingState, StoreView};
 
 pub(crate) fn stage(seen: &Observed<'_>) -> NextStep {
     match seen.host.staging {
@@ -49,8 +49,8 @@ pub(crate) fn wait_for_store(seen: &Observed<'_>) -> NextStep {
     match seen.store {
         StoreView::Silent => NextStep::Wait(WaitReason::Store),
         StoreView::Answers(reading) => match reading.decision {
-            DecisionSeen::Forged => NextStep::Wait(WaitReason::ForgedDecision),
-            DecisionSeen::Absent | DecisionSeen::Made(_) => NextStep::Wait(WaitReason::Order),
+            DecisionInStore::Forged => NextStep::Wait(WaitReason::ForgedDecision),
+            DecisionInStore::Absent | DecisionInStore::Made(_) => NextStep::Wait(WaitReason::Order),
         },
     }
 }

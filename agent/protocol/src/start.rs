@@ -9,13 +9,14 @@ use lifeboat_crds::NodeName;
 use lifeboat_crds::mark::Verdict;
 use lifeboat_crds::order::{ActiveSlot, EtcdClusterId, Order, OrderDigest, RestoreId};
 
-use crate::observed::DecisionSeen;
-use crate::seat::MOST_MEMBERS;
+use crate::member_index::MOST_MEMBERS;
+use crate::observed::DecisionInStore;
 
 // The names of release 0.1.0.
 #[doc(hidden)]
 pub use self::{
-    PlanApproval as Approved, SealRefusal as Ignored, SealStep as Seal, StartRefusal as Refusal, StartStep as Start,
+    ObservedSeal as SealSeen, ObservedSlot as SlotSeen, ObservedStart as StartSeen, PlanApproval as Approved,
+    SealRefusal as Ignored, SealStep as Seal, StartRefusal as Refusal, StartStep as Start,
     StoredOrderState as OrderThere, StoredProgress as Progress,
 };
 
@@ -27,11 +28,11 @@ pub struct PlanApproval {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct StartSeen<'a> {
+pub struct ObservedStart<'a> {
     pub id: &'a RestoreId,
     pub approved: &'a PlanApproval,
     pub order: StoredOrderState<'a>,
-    pub slots: &'a [SlotSeen<'a>],
+    pub slots: &'a [ObservedSlot<'a>],
     /// This request, by namespace, name and attempt, has an outcome, or a journal on this node.
     pub already_ran: bool,
 }
@@ -49,7 +50,7 @@ pub enum StoredOrderState<'a> {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct SlotSeen<'a> {
+pub struct ObservedSlot<'a> {
     pub number: u64,
     pub restore_id: &'a RestoreId,
     pub state: SlotState,
@@ -147,36 +148,37 @@ pub enum StartStep {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StartRefusal {
-    #[error("this restore ran before; to run the same request again, raise spec.attempt")]
+    #[error("this restore has run before; to run the same request again, raise spec.attempt")]
     AlreadyRan,
     #[error(
-        "another restore is active; wait until it has ended on every member, or cancel it; if one of its masters is \
+        "another restore is active; wait until it has ended on every master, or cancel it. If one of its masters is \
          gone for good, name that master as lost in the new restore"
     )]
     AnotherActive,
     #[error(
-        "the newest restore in the store was ordered with a key that is not known here; add its public key, or wait \
-         until it has ended"
+        "the newest restore in the store was signed with a key that this master does not know; add its public key, or \
+         wait until that restore has ended"
     )]
     UnknownAuthor,
     #[error(
-        "an order of an earlier approval of this request lies in the store and was never run; raise spec.attempt, \
-         and approve the new plan"
+        "the store holds an order from an earlier approval of this request, which never ran; raise spec.attempt, and \
+         approve the new plan"
     )]
     StaleOrder,
     #[error(
-        "the order's place in the store holds an object that this installation did not write; find out who wrote \
-         it, then raise spec.attempt and approve the new plan"
+        "the store already holds an object under this order's key, and this installation did not write it; find out \
+         who did, then raise spec.attempt and approve the new plan"
     )]
     ForgedOrder,
     #[error(
-        "there is no free slot for another restore in the store; delete the slots that this installation did not write"
+        "no slot (the numbered object that marks a restore as active) is free in the store; delete the slots that \
+         this installation did not write"
     )]
     NoSlot,
 }
 
-pub fn decide_start(seen: &StartSeen<'_>) -> StartStep {
-    let StartSeen { id, approved, order, slots, already_ran } = *seen;
+pub fn decide_start(seen: &ObservedStart<'_>) -> StartStep {
+    let ObservedStart { id, approved, order, slots, already_ran } = *seen;
     if already_ran {
         return StartStep::Refuse(StartRefusal::AlreadyRan);
     }
@@ -206,13 +208,13 @@ pub fn decide_start(seen: &StartSeen<'_>) -> StartStep {
 }
 
 /// The lowest number above the newest slot that counts, and that nothing lies at.
-fn free_slot(newest: Option<u64>, slots: &[SlotSeen<'_>]) -> Option<u64> {
+fn free_slot(newest: Option<u64>, slots: &[ObservedSlot<'_>]) -> Option<u64> {
     let first = newest.map_or(Some(0), |number| number.checked_add(1))?;
     (first..=u64::MAX).find(|number| slots.iter().all(|slot| slot.number != *number))
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct SealSeen<'a> {
+pub struct ObservedSeal<'a> {
     pub slot: &'a ActiveSlot,
     pub order: Option<(&'a Order, &'a OrderDigest)>,
     pub node: &'a NodeName,
@@ -227,7 +229,7 @@ pub struct SealSeen<'a> {
     pub placed_cluster: Option<EtcdClusterId>,
     /// Peer URLs of the members that this node knows of, from its etcd or its data; empty where neither says.
     pub peers: &'a [String],
-    pub decision: DecisionSeen,
+    pub decision: DecisionInStore,
     /// Marks of this node under that order lie in the store.
     pub has_marks: bool,
 }
@@ -241,35 +243,37 @@ pub enum SealStep {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SealRefusal {
-    #[error("this restore ran here before")]
+    #[error("this restore has run on this master before")]
     Known,
-    #[error("the order is missing, forged, or not the one of its slot")]
+    #[error(
+        "the order in the location is missing or forged, or is not the one that was registered for the active restore"
+    )]
     NotTheOrder,
-    #[error("this node is not among the members of the order")]
+    #[error("this master is not among the members of the order")]
     NoPart,
     #[error("the order has more than nine members")]
     TooMany,
-    #[error("the order is not what was approved")]
+    #[error("the order differs from the plan that was approved")]
     NotApproved,
-    #[error("the masters called lost are a quorum of the old cluster, and that was not acknowledged")]
+    #[error("the masters named as lost are a quorum of the old cluster, and --acknowledge-lost-quorum was not given")]
     LostQuorum,
-    #[error("the order leaves out a member of this cluster, neither taking part nor lost")]
+    #[error("the order leaves out a member of this cluster: it neither takes part nor is named as lost")]
     LeavesOut,
-    #[error("the restore was decided before this node took part")]
+    #[error("the restore was committed or rolled back before this master joined it")]
     Decided,
-    #[error("this node took part in the restore before and has lost its journal: it must not take part twice")]
+    #[error("this master joined the restore earlier and has lost its journal since: it must not join twice")]
     HasMarks,
-    #[error("another restore has not ended on this node")]
+    #[error("another restore has not ended on this master")]
     Busy,
-    #[error("the member of this node is being re-initialised")]
+    #[error("this master's member is being re-initialised")]
     Rejoins,
-    #[error("the data on this node is not of the cluster that the order restores")]
+    #[error("this master's etcd data does not belong to the cluster that is being restored")]
     OtherCluster,
 }
 
 /// Whether a node seals the order of the newest slot. Each question is one that a safe restore needs answered yes.
-pub fn decide_seal(seen: &SealSeen<'_>) -> SealStep {
-    let SealSeen { slot, order, node, known, is_busy, rejoins, placed_cluster, peers, decision, has_marks } = *seen;
+pub fn decide_seal(seen: &ObservedSeal<'_>) -> SealStep {
+    let ObservedSeal { slot, order, node, known, is_busy, rejoins, placed_cluster, peers, decision, has_marks } = *seen;
     if known.contains(&slot.restore_id) {
         return SealStep::Ignore(SealRefusal::Known);
     }
@@ -284,7 +288,7 @@ pub fn decide_seal(seen: &SealSeen<'_>) -> SealStep {
         (!order.is_as_approved(), SealRefusal::NotApproved),
         (order.loses_quorum() && !order.lost_quorum_acknowledged, SealRefusal::LostQuorum),
         (!peers.iter().all(named), SealRefusal::LeavesOut),
-        (decision != DecisionSeen::Absent, SealRefusal::Decided),
+        (decision != DecisionInStore::Absent, SealRefusal::Decided),
         (has_marks, SealRefusal::HasMarks),
         (is_busy, SealRefusal::Busy),
         (rejoins, SealRefusal::Rejoins),

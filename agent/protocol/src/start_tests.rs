@@ -31,9 +31,9 @@ impl SealFixture {
         Self { order, digest: digest("1"), node: "m0".into(), peers, slot }
     }
 
-    fn seen(&self) -> SealSeen<'_> {
+    fn seen(&self) -> ObservedSeal<'_> {
         let Self { order, digest, node, peers, slot } = self;
-        SealSeen {
+        ObservedSeal {
             slot,
             order: Some((order, digest)),
             node,
@@ -42,13 +42,13 @@ impl SealFixture {
             rejoins: false,
             placed_cluster: Some(EtcdClusterId(1)),
             peers,
-            decision: DecisionSeen::Absent,
+            decision: DecisionInStore::Absent,
             has_marks: false,
         }
     }
 }
 
-fn seal(bend: impl FnOnce(&mut SealSeen<'_>), order: &Order) -> SealStep {
+fn seal(bend: impl FnOnce(&mut ObservedSeal<'_>), order: &Order) -> SealStep {
     let sight = SealFixture::of(order.clone());
     let mut seen = sight.seen();
     bend(&mut seen);
@@ -71,11 +71,13 @@ fn a_node_that_took_part_before_never_takes_part_again_though_its_disk_is_new() 
     );
     let other = Some(EtcdClusterId(9));
     assert_eq!(seal(|seen| seen.placed_cluster = other, &order()), ignored(SealRefusal::OtherCluster));
-    for decision in [DecisionSeen::Made(Verdict::Commit), DecisionSeen::Made(Verdict::Rollback), DecisionSeen::Forged] {
+    for decision in
+        [DecisionInStore::Made(Verdict::Commit), DecisionInStore::Made(Verdict::Rollback), DecisionInStore::Forged]
+    {
         assert_eq!(seal(|seen| seen.decision = decision, &order()), ignored(SealRefusal::Decided));
     }
     let (known, sight) = ([id("a")], SealFixture::of(order()));
-    let seen = SealSeen { known: &known, ..sight.seen() };
+    let seen = ObservedSeal { known: &known, ..sight.seen() };
     assert_eq!(decide_seal(&seen), ignored(SealRefusal::Known));
 }
 
@@ -90,7 +92,7 @@ fn an_order_must_be_the_slots_and_as_approved_and_name_every_master() {
     assert_eq!(seal(|seen| seen.order = None, &order()), SealStep::Ignore(SealRefusal::NotTheOrder));
     let (other, sight) = (digest("2"), SealFixture::of(order()));
     let slot = ActiveSlot { order_digest: other, ..sight.slot.clone() };
-    assert_eq!(decide_seal(&SealSeen { slot: &slot, ..sight.seen() }), SealStep::Ignore(SealRefusal::NotTheOrder));
+    assert_eq!(decide_seal(&ObservedSeal { slot: &slot, ..sight.seen() }), SealStep::Ignore(SealRefusal::NotTheOrder));
     assert_eq!(decide_seal(&sight.seen()), SealStep::Seal);
     let unapproved = Order { hold_before_release: true, ..order() };
     assert_eq!(seal(|_| {}, &unapproved), SealStep::Ignore(SealRefusal::NotApproved));
@@ -113,17 +115,17 @@ fn approval(nonce: &str) -> PlanApproval {
     PlanApproval { nonce: nonce.to_owned(), code: "c".to_owned() }
 }
 
-fn start(order: StoredOrderState<'_>, slots: &[SlotSeen<'_>]) -> StartStep {
+fn start(order: StoredOrderState<'_>, slots: &[ObservedSlot<'_>]) -> StartStep {
     let (id, approved) = (id("a"), approval("n"));
-    decide_start(&StartSeen { id: &id, approved: &approved, order, slots, already_ran: false })
+    decide_start(&ObservedStart { id: &id, approved: &approved, order, slots, already_ran: false })
 }
 
 #[test]
 fn an_object_that_nobody_of_this_installation_wrote_blocks_no_restore() {
     let (ours, theirs, found, approved) = (id("a"), id("b"), digest("1"), approval("n"));
     let there = StoredOrderState::Authentic { digest: &found, approved: &approved };
-    let slot = |number, state| SlotSeen { number, restore_id: &theirs, state };
-    let number = |slots: &[SlotSeen<'_>]| match start(there, slots) {
+    let slot = |number, state| ObservedSlot { number, restore_id: &theirs, state };
+    let number = |slots: &[ObservedSlot<'_>]| match start(there, slots) {
         StartStep::CreateSlot(slot) => slot.number,
         other => panic!("{other:?}"),
     };
@@ -132,14 +134,14 @@ fn an_object_that_nobody_of_this_installation_wrote_blocks_no_restore() {
     assert_eq!(number(&[slot(0, SlotState::Over), slot(u64::MAX, SlotState::Void)]), 1);
     assert_eq!(number(&[slot(0, SlotState::Over), slot(1, SlotState::Void), slot(2, SlotState::Void)]), 3);
     assert_eq!(start(there, &[slot(u64::MAX, SlotState::Over)]), StartStep::Refuse(StartRefusal::NoSlot));
-    let own = SlotSeen { restore_id: &ours, ..slot(1, SlotState::Active) };
+    let own = ObservedSlot { restore_id: &ours, ..slot(1, SlotState::Active) };
     assert_eq!(start(there, &[own, slot(2, SlotState::Void)]), StartStep::Follow);
 }
 
 #[test]
 fn one_restore_at_a_time_and_none_twice() {
     let (ours, theirs) = (id("a"), id("b"));
-    let slot = |restore_id, state| [SlotSeen { number: 3, restore_id, state }];
+    let slot = |restore_id, state| [ObservedSlot { number: 3, restore_id, state }];
     let refused = StartStep::Refuse;
     assert_eq!(start(StoredOrderState::None, &slot(&theirs, SlotState::Active)), refused(StartRefusal::AnotherActive));
     assert_eq!(
@@ -150,7 +152,7 @@ fn one_restore_at_a_time_and_none_twice() {
     assert_eq!(start(StoredOrderState::None, &slot(&theirs, SlotState::Over)), StartStep::CreateOrder);
     let (id, approved) = (id("a"), approval("n"));
     let again =
-        StartSeen { id: &id, approved: &approved, order: StoredOrderState::None, slots: &[], already_ran: true };
+        ObservedStart { id: &id, approved: &approved, order: StoredOrderState::None, slots: &[], already_ran: true };
     assert_eq!(decide_start(&again), refused(StartRefusal::AlreadyRan));
 }
 
@@ -207,6 +209,6 @@ fn a_member_that_is_gone_for_good_keeps_no_later_restore_away() {
     assert_eq!(without(progress(&all, &[], None), &all), SlotState::Deserted);
     assert_eq!(without(progress(&all, &[], None), &all[1..]), SlotState::Active, "m0 may still decide it");
     let theirs = id("b");
-    let slot = [SlotSeen { number: 3, restore_id: &theirs, state: SlotState::Deserted }];
+    let slot = [ObservedSlot { number: 3, restore_id: &theirs, state: SlotState::Deserted }];
     assert_eq!(start(StoredOrderState::None, &slot), StartStep::RollBack(3));
 }

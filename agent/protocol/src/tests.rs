@@ -5,17 +5,17 @@ use lifeboat_crds::mark::{Claim, Outcome, Reason, ServedFacts, Verdict};
 use lifeboat_crds::order::{EtcdClusterId, OrderedSafety, RestoreId};
 
 use super::*;
-use crate::manual_decision::{JournalJudgement, ManualVerdict, ManualVerdictContent, judge};
+use crate::manual_decision::{JournalJudgement, ManualVerdict, ManualVerdictContent, judge_journals};
 use crate::observed::{
-    AdministratorRequests, ControlPlane, DatabaseLocks, DecisionSeen, EtcdState, FailedEffect, HostState,
-    MarkFreshness, MemberMarks, OrderSeen, PlacedTree, PlacedTrees, StagingState, StoreReading, StoreView,
+    AdministratorRequests, ControlPlane, DatabaseLocks, DecisionInStore, EtcdState, FailedEffect, HostState,
+    MarkFreshness, MemberMarks, OrderInStore, PlacedTree, PlacedTrees, StagingState, StoreReading, StoreView,
 };
 
-fn terms() -> Terms {
-    Terms {
+fn terms() -> OrderTerms {
+    OrderTerms {
         restore_id: RestoreId::new("ns", "a", 1, "ab"),
         order_digest: "0".repeat(64).parse().unwrap(),
-        seat: Seat(0),
+        seat: MemberIndex(0),
         members: 2,
         old_cluster_id: EtcdClusterId(1),
         bump_to: 100,
@@ -75,17 +75,17 @@ const VERIFIED: MemberMarks = MemberMarks {
 
 const COMMIT: NextStep = NextStep::Propose { verdict: Verdict::Commit, reason: Reason::AllVerified };
 
-fn obeying() -> Ledger {
+fn obeying() -> JournalSummary {
     in_doubt()
         .with(&Record::Learned { verdict: Verdict::Commit, from: DecisionSource::Store }, Duration::ZERO)
         .with(&Record::IntendObeyed, Duration::ZERO)
 }
 
-fn journal(records: &[Record]) -> Ledger {
-    records.iter().fold(Ledger::default(), |ledger, record| ledger.with(record, Duration::ZERO))
+fn journal(records: &[Record]) -> JournalSummary {
+    records.iter().fold(JournalSummary::default(), |ledger, record| ledger.with(record, Duration::ZERO))
 }
 
-fn in_doubt() -> Ledger {
+fn in_doubt() -> JournalSummary {
     journal(&[
         Record::Staged,
         Record::IntendQuiesced,
@@ -96,12 +96,12 @@ fn in_doubt() -> Ledger {
 }
 
 fn reading(marks: &[MemberMarks]) -> StoreView<'_> {
-    StoreView::Answers(StoreReading { order: OrderSeen::Sealed, decision: DecisionSeen::Absent, marks })
+    StoreView::Answers(StoreReading { order: OrderInStore::Sealed, decision: DecisionInStore::Absent, marks })
 }
 
 struct ObservedFixture<'a> {
-    terms: Terms,
-    journal: Ledger,
+    terms: OrderTerms,
+    journal: JournalSummary,
     host: HostState,
     store: StoreView<'a>,
     elapsed: Duration,
@@ -112,7 +112,7 @@ struct ObservedFixture<'a> {
 }
 
 impl<'a> ObservedFixture<'a> {
-    fn new(journal: Ledger, host: HostState, store: StoreView<'a>) -> Self {
+    fn new(journal: JournalSummary, host: HostState, store: StoreView<'a>) -> Self {
         Self {
             terms: terms(),
             journal,
@@ -154,11 +154,11 @@ impl<'a> ObservedFixture<'a> {
     }
 }
 
-fn next_step(journal: Ledger, host: HostState, store: StoreView<'_>) -> NextStep {
+fn next_step(journal: JournalSummary, host: HostState, store: StoreView<'_>) -> NextStep {
     ObservedFixture::new(journal, host, store).next()
 }
 
-fn silent(journal: Ledger, host: HostState) -> NextStep {
+fn silent(journal: JournalSummary, host: HostState) -> NextStep {
     next_step(journal, host, StoreView::Silent)
 }
 
@@ -167,7 +167,7 @@ fn a_stale_member_keeps_everybody_from_stopping() {
     let fresh = MemberMarks { staged: Some(MarkFreshness::Fresh), safety: true, ..MemberMarks::default() };
     let stale = MemberMarks { staged: Some(MarkFreshness::Stale), ..MemberMarks::default() };
     let staged = journal(&[Record::Staged, Record::Safety { taken: true }]);
-    let missing = [Seat(1)].into_iter().collect();
+    let missing = [MemberIndex(1)].into_iter().collect();
     assert_eq!(next_step(staged, RUNNING, reading(&[fresh, stale])), NextStep::Wait(WaitReason::Staged(missing)));
     assert_eq!(next_step(staged, RUNNING, reading(&[fresh, fresh])), NextStep::Record(Record::IntendQuiesced));
     assert_eq!(silent(staged, RUNNING), NextStep::Wait(WaitReason::Store));
@@ -181,7 +181,7 @@ fn a_safety_backup_that_is_required_must_succeed_and_one_of_best_effort_may_fail
     let failure = Some(FailedEffect { effect: Effect::TakeSafetyBackup, permanent: true });
     let seen = ObservedFixture { failure, ..ObservedFixture::new(journal(&[Record::Staged]), host, reading(&marks)) };
     assert_eq!(seen.next(), NextStep::Record(Record::Left { reason: Reason::StepFailed }));
-    let terms = Terms { safety: Some(OrderedSafety::BestEffort), ..terms() };
+    let terms = OrderTerms { safety: Some(OrderedSafety::BestEffort), ..terms() };
     assert_eq!(ObservedFixture { terms, ..seen }.next(), NextStep::Record(Record::Safety { taken: false }));
 }
 
@@ -219,7 +219,7 @@ fn a_commit_is_attempted_in_the_journal_before_it_is_written_and_only_with_all_v
     let served = MemberMarks { verified: false, ..VERIFIED };
     let one = [VERIFIED, served];
     let waits = ObservedFixture::new(in_doubt(), ALONE, reading(&one));
-    assert_eq!(waits.next(), NextStep::Wait(WaitReason::Verified([Seat(1)].into_iter().collect())));
+    assert_eq!(waits.next(), NextStep::Wait(WaitReason::Verified([MemberIndex(1)].into_iter().collect())));
     let all = [VERIFIED, VERIFIED];
     let attempt = Record::Attempted { verdict: Verdict::Commit, reason: Reason::AllVerified };
     assert_eq!(next_step(in_doubt(), ALONE, reading(&all)), NextStep::Record(attempt.clone()));
@@ -241,9 +241,9 @@ fn nothing_is_decided_while_the_order_is_missing_or_the_decision_forged() {
     let all = [VERIFIED, VERIFIED];
     let with = |order, decision| StoreView::Answers(StoreReading { order, decision, marks: &all });
     for (order, decision, wait) in [
-        (OrderSeen::Missing, DecisionSeen::Absent, WaitReason::Order),
-        (OrderSeen::Other, DecisionSeen::Absent, WaitReason::Order),
-        (OrderSeen::Sealed, DecisionSeen::Forged, WaitReason::ForgedDecision),
+        (OrderInStore::Missing, DecisionInStore::Absent, WaitReason::Order),
+        (OrderInStore::Other, DecisionInStore::Absent, WaitReason::Order),
+        (OrderInStore::Sealed, DecisionInStore::Forged, WaitReason::ForgedDecision),
     ] {
         assert_eq!(next_step(in_doubt(), ALONE, with(order, decision)), NextStep::Wait(wait));
     }
@@ -252,7 +252,8 @@ fn nothing_is_decided_while_the_order_is_missing_or_the_decision_forged() {
 #[test]
 fn what_the_store_says_counts_before_what_a_human_says() {
     let all = [VERIFIED, VERIFIED];
-    let made = StoreReading { order: OrderSeen::Sealed, decision: DecisionSeen::Made(Verdict::Commit), marks: &all };
+    let made =
+        StoreReading { order: OrderInStore::Sealed, decision: DecisionInStore::Made(Verdict::Commit), marks: &all };
     let wishes = AdministratorRequests {
         hand: Some(ManualVerdict::decision(Verdict::Rollback)),
         ..AdministratorRequests::default()
@@ -303,17 +304,24 @@ fn a_node_that_ended_rests_only_when_the_store_says_so() {
     let host = HostState { staging: StagingState::Absent, ..RUNNING };
     let next = |decision, own: MemberMarks| {
         let marks = [own, MemberMarks::default()];
-        next_step(ended, host, StoreView::Answers(StoreReading { order: OrderSeen::Sealed, decision, marks: &marks }))
+        next_step(
+            ended,
+            host,
+            StoreView::Answers(StoreReading { order: OrderInStore::Sealed, decision, marks: &marks }),
+        )
     };
     assert_eq!(silent(ended, host), NextStep::Wait(WaitReason::Owes));
-    let made = DecisionSeen::Made(Verdict::Rollback);
+    let made = DecisionInStore::Made(Verdict::Rollback);
     let shown = MemberMarks { ended: Some(outcome), left: true, ..MemberMarks::default() };
     assert_eq!(next(made, MemberMarks::default()), NextStep::Wait(WaitReason::Owes));
     assert_eq!(next(made, MemberMarks { left: false, ..shown }), NextStep::Wait(WaitReason::Owes));
     assert_eq!(next(made, shown), NextStep::Rest(outcome));
-    assert!(matches!(next(DecisionSeen::Absent, shown), NextStep::Propose { verdict: Verdict::Rollback, reason: _ }));
-    assert_eq!(next(DecisionSeen::Forged, shown), NextStep::Wait(WaitReason::ForgedDecision));
-    assert_eq!(next(DecisionSeen::Made(Verdict::Commit), shown), NextStep::Wait(WaitReason::Contradiction));
+    assert!(matches!(
+        next(DecisionInStore::Absent, shown),
+        NextStep::Propose { verdict: Verdict::Rollback, reason: _ }
+    ));
+    assert_eq!(next(DecisionInStore::Forged, shown), NextStep::Wait(WaitReason::ForgedDecision));
+    assert_eq!(next(DecisionInStore::Made(Verdict::Commit), shown), NextStep::Wait(WaitReason::Contradiction));
     let refused = ObservedFixture { refused: true, ..ObservedFixture::new(ended, host, reading(&[])) };
     assert_eq!(refused.next(), NextStep::Wait(WaitReason::Owes));
 }
@@ -326,17 +334,17 @@ fn a_decision_is_carried_out_when_the_store_holds_it_and_this_nodes_word() {
         let marks = [MemberMarks { learned: own, ..VERIFIED }, VERIFIED];
         next_step(knows, ALONE, StoreView::Answers(StoreReading { order, decision, marks: &marks }))
     };
-    let (made, own) = (DecisionSeen::Made(Verdict::Commit), Some(Verdict::Commit));
+    let (made, own) = (DecisionInStore::Made(Verdict::Commit), Some(Verdict::Commit));
     let obeys = NextStep::Record(Record::IntendObeyed);
-    assert_eq!(next(OrderSeen::Sealed, made, None), NextStep::Wait(WaitReason::Shown));
-    assert_eq!(next(OrderSeen::Sealed, made, own), obeys);
+    assert_eq!(next(OrderInStore::Sealed, made, None), NextStep::Wait(WaitReason::Shown));
+    assert_eq!(next(OrderInStore::Sealed, made, own), obeys);
     let again = NextStep::Propose { verdict: Verdict::Commit, reason: Reason::DecidedBefore };
-    assert_eq!(next(OrderSeen::Sealed, DecisionSeen::Absent, own), again, "somebody deleted it");
-    assert_eq!(next(OrderSeen::Sealed, DecisionSeen::Forged, None), NextStep::Wait(WaitReason::Shown));
-    assert_eq!(next(OrderSeen::Sealed, DecisionSeen::Forged, own), obeys, "the others learn it from the mark");
-    assert_eq!(next(OrderSeen::Missing, DecisionSeen::Absent, own), obeys);
+    assert_eq!(next(OrderInStore::Sealed, DecisionInStore::Absent, own), again, "somebody deleted it");
+    assert_eq!(next(OrderInStore::Sealed, DecisionInStore::Forged, None), NextStep::Wait(WaitReason::Shown));
+    assert_eq!(next(OrderInStore::Sealed, DecisionInStore::Forged, own), obeys, "the others learn it from the mark");
+    assert_eq!(next(OrderInStore::Missing, DecisionInStore::Absent, own), obeys);
     let other = NextStep::Record(Record::Learned { verdict: Verdict::Rollback, from: DecisionSource::Store });
-    assert_eq!(next(OrderSeen::Sealed, DecisionSeen::Made(Verdict::Rollback), own), other);
+    assert_eq!(next(OrderInStore::Sealed, DecisionInStore::Made(Verdict::Rollback), own), other);
     // Without the store, what was learnt is what counts.
     assert_eq!(silent(knows, ALONE), obeys);
     let refused =
@@ -352,10 +360,10 @@ fn a_decision_is_carried_out_when_the_store_holds_it_and_this_nodes_word() {
 fn a_decision_that_the_store_lost_is_learnt_from_whoever_shows_it() {
     let learned = MemberMarks { learned: Some(Verdict::Commit), ..VERIFIED };
     let ended = MemberMarks { ended: Some(Outcome::Committed), ..VERIFIED };
-    for decision in [DecisionSeen::Absent, DecisionSeen::Forged] {
+    for decision in [DecisionInStore::Absent, DecisionInStore::Forged] {
         for other in [learned, ended] {
             let marks = [VERIFIED, other];
-            let store = StoreView::Answers(StoreReading { order: OrderSeen::Sealed, decision, marks: &marks });
+            let store = StoreView::Answers(StoreReading { order: OrderInStore::Sealed, decision, marks: &marks });
             let cancelled = AdministratorRequests { cancel: true, ..AdministratorRequests::default() };
             let seen = ObservedFixture { wishes: cancelled, ..ObservedFixture::new(in_doubt(), ALONE, store) };
             let next = NextStep::Record(Record::Learned { verdict: Verdict::Commit, from: DecisionSource::Store });
@@ -370,8 +378,8 @@ fn a_decision_that_the_store_lost_is_learnt_from_whoever_shows_it() {
     assert_eq!(next_step(in_doubt(), ALONE, reading(&marks)), NextStep::Wait(WaitReason::Contradiction));
     // A decision that landed after another one was carried out and lost.
     let marks = [VERIFIED, MemberMarks { ended: Some(Outcome::RolledBack), ..VERIFIED }];
-    let made = DecisionSeen::Made(Verdict::Commit);
-    let store = StoreView::Answers(StoreReading { order: OrderSeen::Sealed, decision: made, marks: &marks });
+    let made = DecisionInStore::Made(Verdict::Commit);
+    let store = StoreView::Answers(StoreReading { order: OrderInStore::Sealed, decision: made, marks: &marks });
     assert_eq!(next_step(in_doubt(), ALONE, store), NextStep::Wait(WaitReason::Contradiction));
 }
 
@@ -510,7 +518,7 @@ fn in_doubt_local_safety_goes_before_any_decision() {
     assert_eq!(next(HostState { strangers: true, ..ALONE }), NextStep::Carry(Effect::EndStrangers));
     let stopped =
         HostState { etcd: EtcdState::Stopped, locks: DatabaseLocks { old: true, new: true }, served: None, ..ALONE };
-    let start = Effect::StartAlone { clients: next::EtcdClients::Loopback };
+    let start = Effect::StartAlone { clients: next_step::EtcdClients::Loopback };
     assert_eq!(next(stopped), NextStep::Carry(start));
     // An etcd that cannot be started does not keep the decision away, and is tried again.
     let failure = Some(FailedEffect { effect: start, permanent: false });
@@ -600,23 +608,23 @@ fn a_journal_of_another_order_is_none_of_this_restore() {
     let sealed = Record::Sealed { restore_id: restore_id.clone(), order_digest: order_digest.clone() };
     let ended = |restore_id| entry(Record::Ended { restore_id, outcome: Outcome::Committed });
     let own = [entry(sealed.clone()), entry(Record::Staged), ended(restore_id.clone())];
-    assert!(Ledger::replay(&own, &terms()).unwrap().staged);
-    let replay = |entries: &[Entry]| Ledger::replay(entries, &terms()).unwrap_err();
-    assert_eq!(replay(&[]), ledger::LedgerError::NotSealed, "an empty journal is not one that stages");
-    assert_eq!(replay(&own[1..]), ledger::LedgerError::NotSealed);
+    assert!(JournalSummary::replay(&own, &terms()).unwrap().staged);
+    let replay = |entries: &[Entry]| JournalSummary::replay(entries, &terms()).unwrap_err();
+    assert_eq!(replay(&[]), journal_summary::JournalSummaryError::NotSealed, "an empty journal is not one that stages");
+    assert_eq!(replay(&own[1..]), journal_summary::JournalSummaryError::NotSealed);
     let other = Record::Sealed { restore_id, order_digest: "1".repeat(64).parse().unwrap() };
-    assert_eq!(replay(&[entry(other)]), ledger::LedgerError::OtherOrder);
+    assert_eq!(replay(&[entry(other)]), journal_summary::JournalSummaryError::OtherOrder);
     let elsewhere = Record::Sealed { restore_id: RestoreId::new("ns", "b", 1, "ab"), order_digest };
-    assert_eq!(replay(&[entry(elsewhere)]), ledger::LedgerError::OtherOrder);
+    assert_eq!(replay(&[entry(elsewhere)]), journal_summary::JournalSummaryError::OtherOrder);
     let other_end = ended(RestoreId::new("ns", "b", 1, "ab"));
-    assert_eq!(replay(&[entry(sealed), other_end]), ledger::LedgerError::OtherOrder);
+    assert_eq!(replay(&[entry(sealed), other_end]), journal_summary::JournalSummaryError::OtherOrder);
 }
 
 #[test]
 fn no_seat_is_beyond_a_set() {
-    let all: Seats = (0..20).map(Seat).collect();
+    let all: MemberSet = (0..20).map(MemberIndex).collect();
     assert_eq!(all.iter().count(), 16);
-    assert!(!all.contains(Seat(16)) && !all.contains(Seat(255)));
+    assert!(!all.contains(MemberIndex(16)) && !all.contains(MemberIndex(255)));
 }
 
 #[test]
@@ -625,7 +633,7 @@ fn api_servers_that_list_all_etcds_get_no_undecided_data_from_elsewhere() {
         HostState { etcd: EtcdState::Stopped, locks: DatabaseLocks { old: true, new: true }, served: None, ..ALONE };
     let serving = journal(&[Record::Staged, Record::IntendQuiesced, Record::IntendServed]);
     let next = next_step(serving, stopped, reading(&[MemberMarks::default(); 2]));
-    assert_eq!(next, NextStep::Carry(Effect::StartAlone { clients: next::EtcdClients::Loopback }));
+    assert_eq!(next, NextStep::Carry(Effect::StartAlone { clients: next_step::EtcdClients::Loopback }));
     // After a reboot nothing is started before the store says that nothing is decided.
     assert_eq!(silent(serving, stopped), NextStep::Wait(WaitReason::Store));
 }
@@ -641,23 +649,26 @@ fn a_human_may_conclude_only_from_journals_that_stand_still() {
         (surrendered(&[]), surrendered(&[Record::Attempted { verdict: commit, reason: Reason::AllVerified }]));
     let rolled = surrendered(&[Record::Attempted { verdict: rollback, reason: Reason::Cancelled }]);
     let tell = |said| JournalJudgement::Tell(ManualVerdict(said));
-    assert_eq!(judge(&[none, none]), tell(ManualVerdictContent::Judged(rollback)));
-    assert_eq!(judge(&[none, committed]), tell(ManualVerdictContent::Judged(commit)));
-    assert_eq!(judge(&[rolled, none]), tell(ManualVerdictContent::Judged(rollback)));
+    assert_eq!(judge_journals(&[none, none]), tell(ManualVerdictContent::Judged(rollback)));
+    assert_eq!(judge_journals(&[none, committed]), tell(ManualVerdictContent::Judged(commit)));
+    assert_eq!(judge_journals(&[rolled, none]), tell(ManualVerdictContent::Judged(rollback)));
     assert_eq!(
-        judge(&[rolled, committed]),
+        judge_journals(&[rolled, committed]),
         tell(ManualVerdictContent::Resume),
         "nobody can know, and nothing else gives a journal back"
     );
-    assert_eq!(judge(&[none, None]), JournalJudgement::Missing([Seat(1)].into_iter().collect()));
-    assert_eq!(judge(&[Some(in_doubt()), none]), JournalJudgement::NotSurrendered([Seat(0)].into_iter().collect()));
+    assert_eq!(judge_journals(&[none, None]), JournalJudgement::Missing([MemberIndex(1)].into_iter().collect()));
+    assert_eq!(
+        judge_journals(&[Some(in_doubt()), none]),
+        JournalJudgement::NotSurrendered([MemberIndex(0)].into_iter().collect())
+    );
     let left = Some(journal(&[Record::Staged, Record::Left { reason: Reason::Cancelled }]));
-    assert_eq!(judge(&[left, None]), tell(ManualVerdictContent::Proven(rollback)), "it was never Verified");
+    assert_eq!(judge_journals(&[left, None]), tell(ManualVerdictContent::Proven(rollback)), "it was never Verified");
     let knows =
         Some(in_doubt().with(&Record::Learned { verdict: commit, from: DecisionSource::Store }, Duration::ZERO));
-    assert_eq!(judge(&[None, knows]), tell(ManualVerdictContent::Proven(commit)));
-    assert_eq!(judge(&[left, knows]), JournalJudgement::Contradiction, "not whichever comes first");
-    assert_eq!(judge(&[knows, left]), JournalJudgement::Contradiction);
+    assert_eq!(judge_journals(&[None, knows]), tell(ManualVerdictContent::Proven(commit)));
+    assert_eq!(judge_journals(&[left, knows]), JournalJudgement::Contradiction, "not whichever comes first");
+    assert_eq!(judge_journals(&[knows, left]), JournalJudgement::Contradiction);
 }
 
 #[test]
@@ -699,6 +710,9 @@ fn an_executor_that_was_started_again_locks_the_old_data_again() {
 #[test]
 fn the_words_for_doubt_say_what_to_do() {
     assert!(WaitReason::Doubt.to_string().contains("lifeboat restore decide"));
-    let seats: Seats = [Seat(1), Seat(2)].into_iter().collect();
-    assert_eq!(WaitReason::Verified(seats).to_string(), "verified; waits for members #1, #2");
+    let seats: MemberSet = [MemberIndex(1), MemberIndex(2)].into_iter().collect();
+    assert_eq!(
+        WaitReason::Verified(seats).to_string(),
+        "restored data verified on this master; waiting for #1, #2 to verify theirs"
+    );
 }

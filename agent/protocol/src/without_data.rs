@@ -1,6 +1,6 @@
 //! A master without old data: an empty directory stands for it and changes places as any other. Pure.
 
-use crate::next::DataSide;
+use crate::next_step::DataSide;
 use crate::observed::{DatabaseLocks, HostState, Observed};
 
 /// The same master, with nothing missed that it never had: no database to lock, no cluster to tell by. What an emptied

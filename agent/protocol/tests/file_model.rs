@@ -7,11 +7,11 @@ use std::time::Duration;
 use lifeboat_crds::journal::{Inodes, Record, WalInodes};
 use lifeboat_crds::mark::Outcome;
 use lifeboat_crds::order::RestoreId;
-use lifeboat_protocol::Ledger;
+use lifeboat_protocol::JournalSummary;
 use lifeboat_protocol::file::{
-    DataVolumeState, FileEffect, FileNext, FileSeen, PendingRestore, decide_file, pending_restore,
+    DataVolumeState, FileEffect, FileRestoreStep, ObservedFileRestore, PendingRestore, decide_file, pending_restore,
 };
-use lifeboat_protocol::next::{DataSide, ExchangedTree};
+use lifeboat_protocol::next_step::{DataSide, ExchangedTree};
 use lifeboat_protocol::observed::{PlacedTree, PlacedTrees, StagingState};
 use stateright::{Checker, HasDiscoveries, Model, Property};
 
@@ -21,7 +21,7 @@ const INODES: Inodes = Inodes { old_member: 1, new_member: 2, wal: Some(WalInode
 struct FileWorld {
     has_file: bool,
     has_failed: bool,
-    journal: Ledger,
+    journal: JournalSummary,
     placed: PlacedTrees,
     staging: StagingState,
     /// A power cut took something of the restored data.
@@ -108,9 +108,9 @@ impl FileWorld {
         }
     }
 
-    fn seen(&self, runner: &ModelRunner) -> FileSeen {
+    fn seen(&self, runner: &ModelRunner) -> ObservedFileRestore {
         let ModelRunner { is_locked, is_refused, decided: _ } = *runner;
-        FileSeen {
+        ObservedFileRestore {
             volume: self.volume(),
             placed: self.placed,
             staging: self.staging,
@@ -141,7 +141,7 @@ impl FileWorld {
             FileEffect::TidyUp => {
                 (self.has_file, self.has_failed) = (false, false);
                 // The old data has its name: this restore is over.
-                (self.journal, self.staging) = (Ledger::default(), StagingState::Absent);
+                (self.journal, self.staging) = (JournalSummary::default(), StagingState::Absent);
             }
         }
     }
@@ -164,7 +164,7 @@ impl FileWorld {
             FileAct::End(outcome) => {
                 record(&Record::Ended { restore_id: RestoreId::new("host", "m0", 1, ""), outcome });
                 if outcome == Outcome::RolledBack {
-                    (self.journal, self.staging) = (Ledger::default(), StagingState::Absent);
+                    (self.journal, self.staging) = (JournalSummary::default(), StagingState::Absent);
                     self.runners[runner].decided = Some(FileAct::GiveUp);
                 }
             }
@@ -200,16 +200,16 @@ impl FileModel {
             seen.volume.is_ordered = true;
         }
         Some(match decide_file(&seen) {
-            FileNext::Start => FileAct::Start,
-            FileNext::Hold => FileAct::Hold,
-            FileNext::Record(Record::Left { reason: _ }) => FileAct::Leave,
-            FileNext::Record(_) if self.0 == Some(BrokenFileVariant::WritesNothingDown) => {
+            FileRestoreStep::Start => FileAct::Start,
+            FileRestoreStep::Hold => FileAct::Hold,
+            FileRestoreStep::Record(Record::Left { reason: _ }) => FileAct::Leave,
+            FileRestoreStep::Record(_) if self.0 == Some(BrokenFileVariant::WritesNothingDown) => {
                 FileAct::Carry(FileEffect::Exchange { tree: ExchangedTree::Member, to: DataSide::New })
             }
-            FileNext::Record(_) => FileAct::Begin,
-            FileNext::End(outcome) => FileAct::End(outcome),
-            FileNext::Carry(effect) => FileAct::Carry(effect),
-            FileNext::Contradiction => return None,
+            FileRestoreStep::Record(_) => FileAct::Begin,
+            FileRestoreStep::End(outcome) => FileAct::End(outcome),
+            FileRestoreStep::Carry(effect) => FileAct::Carry(effect),
+            FileRestoreStep::Contradiction => return None,
         })
     }
 }
@@ -222,7 +222,7 @@ impl Model for FileModel {
         vec![FileWorld {
             has_file: true,
             has_failed: false,
-            journal: Ledger::default(),
+            journal: JournalSummary::default(),
             placed: PlacedTrees { member: PlacedTree::Old, wal: Some(PlacedTree::Old) },
             staging: StagingState::Absent,
             is_spoiled: false,

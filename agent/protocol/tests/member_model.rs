@@ -7,8 +7,8 @@ use std::time::Duration;
 use lifeboat_crds::mark::Outcome;
 use lifeboat_crds::order::EtcdMemberId;
 use lifeboat_protocol::member::{
-    AFTER_STOP, ClusterSeen, MemberDirectoryState, MemberEffect, MemberEtcd, MemberHost, MemberLedger, MemberLock,
-    MemberNext, MemberSeen, MemberWait, OwnEntry, PeerHealth, decide_member,
+    AFTER_STOP, EtcdProcessState, MemberDirectoryState, MemberEffect, MemberHostState, MemberJournalSummary,
+    MemberLock, MemberStep, MemberWait, ObservedMemberRun, ObservedPeers, OwnMembership, PeerHealth, decide_member,
 };
 use stateright::{Checker, HasDiscoveries, Model, Property};
 
@@ -20,8 +20,8 @@ struct ModelMember {
     listed: Option<(EtcdMemberId, bool, bool)>,
     sick: bool,
     wants: bool,
-    journal: MemberLedger,
-    host: MemberHost,
+    journal: MemberJournalSummary,
+    host: MemberHostState,
     ran_as: EtcdMemberId,
     /// Members that it was added as.
     added: u64,
@@ -106,7 +106,7 @@ enum MemberAction {
 impl MemberWorld {
     fn is_healthy(&self, node: usize) -> bool {
         let node = &self.nodes[node];
-        node.host.etcd == MemberEtcd::Runs && !node.sick && node.listed.is_some_and(|(_, _, started)| started)
+        node.host.etcd == EtcdProcessState::Runs && !node.sick && node.listed.is_some_and(|(_, _, started)| started)
     }
 
     fn has_quorum(&self) -> bool {
@@ -118,7 +118,8 @@ impl MemberWorld {
     /// Whether a quorum serves and nobody is sick: what is lost now is lost by re-initialising.
     fn is_well(&self) -> bool {
         // Stopped without having been about to: its pod died.
-        let is_up = |node: &ModelMember| !node.sick && (node.host.etcd == MemberEtcd::Runs || node.journal.stopping);
+        let is_up =
+            |node: &ModelMember| !node.sick && (node.host.etcd == EtcdProcessState::Runs || node.journal.stopping);
         self.nodes.iter().all(is_up) && self.has_quorum()
     }
 
@@ -126,7 +127,7 @@ impl MemberWorld {
     /// again, whether its journal says so yet or not.
     fn is_away(node: &ModelMember) -> bool {
         let is_voter = node.listed.is_some_and(|(_, learner, started)| started && !learner);
-        node.journal.stopping && node.journal.ended.is_none() && !(is_voter && node.host.etcd == MemberEtcd::Runs)
+        node.journal.stopping && node.journal.ended.is_none() && !(is_voter && node.host.etcd == EtcdProcessState::Runs)
     }
 
     fn carry(&mut self, index: usize, effect: MemberEffect) -> bool {
@@ -151,9 +152,9 @@ impl MemberWorld {
                 let other = (0..NODES).find(|other| *other != index && self.is_healthy(*other));
                 self.leader = other.unwrap_or(self.leader);
             }
-            MemberEffect::Stop => node.host.etcd = MemberEtcd::Stopped,
+            MemberEffect::Stop => node.host.etcd = EtcdProcessState::Stopped,
             MemberEffect::StartOld => {
-                node.host.etcd = MemberEtcd::Runs;
+                node.host.etcd = EtcdProcessState::Runs;
                 self.old_started_after_removal |= node.journal.removing;
             }
             MemberEffect::Remove(_) => node.listed = None,
@@ -165,7 +166,7 @@ impl MemberWorld {
             MemberEffect::MoveAside => node.host.placed = MemberDirectoryState::Nothing,
             MemberEffect::WriteManifest => node.host.manifest_joins = true,
             MemberEffect::Start => {
-                node.host.etcd = MemberEtcd::Runs;
+                node.host.etcd = EtcdProcessState::Runs;
                 node.host.hash_equal = node.listed.and_then(|(_, learner, _)| (!learner).then_some(true));
                 node.listed = node.listed.map(|(id, learner, _)| (id, learner, true));
                 if let Some((id, _, _)) = node.listed {
@@ -185,7 +186,7 @@ impl MemberWorld {
 }
 
 impl ReinitialiseModel {
-    fn look(&self, world: &MemberWorld, index: usize, cancel: bool) -> MemberNext {
+    fn look(&self, world: &MemberWorld, index: usize, cancel: bool) -> MemberStep {
         let node = &world.nodes[index];
         let others: Vec<_> = (0..NODES)
             .filter(|other| *other != index)
@@ -198,7 +199,7 @@ impl ReinitialiseModel {
                 })
             })
             .collect();
-        let own = node.listed.map_or(OwnEntry::Absent, |(id, learner, _)| OwnEntry::Listed {
+        let own = node.listed.map_or(OwnMembership::Absent, |(id, learner, _)| OwnMembership::Listed {
             id,
             learner,
             leads: world.leader == index,
@@ -211,14 +212,14 @@ impl ReinitialiseModel {
         };
         let anybody = (0..NODES).any(|other| other != index && world.is_healthy(other));
         let cluster =
-            if anybody { ClusterSeen::Answers { agree: true, own, others: &others } } else { ClusterSeen::Silent };
+            if anybody { ObservedPeers::Answers { agree: true, own, others: &others } } else { ObservedPeers::Silent };
         let (mut journal, mut host) = (node.journal, node.host);
-        if self.broken == Some(BrokenMemberVariant::MovesNewDataAside) && host.etcd == MemberEtcd::Stopped {
+        if self.broken == Some(BrokenMemberVariant::MovesNewDataAside) && host.etcd == EtcdProcessState::Stopped {
             journal.started = None;
             let is_there = host.placed != MemberDirectoryState::Nothing;
             host.placed = if is_there { MemberDirectoryState::Unreadable } else { MemberDirectoryState::Nothing };
         }
-        let seen = MemberSeen {
+        let seen = ObservedMemberRun {
             journal,
             cluster,
             lock,
@@ -229,21 +230,21 @@ impl ReinitialiseModel {
             cancel,
         };
         match decide_member(&seen) {
-            MemberNext::Wait(MemberWait::Quorum | MemberWait::Lock) | MemberNext::Carry(MemberEffect::TakeLock)
+            MemberStep::Wait(MemberWait::Quorum | MemberWait::Lock) | MemberStep::Carry(MemberEffect::TakeLock)
                 if self.broken == Some(BrokenMemberVariant::PromotesBlindly)
-                    && node.host.etcd == MemberEtcd::Runs
+                    && node.host.etcd == EtcdProcessState::Runs
                     && node.journal.removing =>
             {
-                node.listed.map_or(MemberNext::Wait(MemberWait::Quorum), |(id, _, _)| {
-                    MemberNext::Carry(MemberEffect::Promote(id))
+                node.listed.map_or(MemberStep::Wait(MemberWait::Quorum), |(id, _, _)| {
+                    MemberStep::Carry(MemberEffect::Promote(id))
                 })
             }
-            MemberNext::Wait(_)
+            MemberStep::Wait(_)
                 if self.broken == Some(BrokenMemberVariant::StartsOldAfterRemoval)
                     && node.journal.removing
-                    && node.host.etcd == MemberEtcd::Stopped =>
+                    && node.host.etcd == EtcdProcessState::Stopped =>
             {
-                MemberNext::Carry(MemberEffect::StartOld)
+                MemberStep::Carry(MemberEffect::StartOld)
             }
             next => next,
         }
@@ -259,11 +260,11 @@ impl Model for ReinitialiseModel {
             listed: Some((EtcdMemberId(index as u64), false, true)),
             sick: false,
             wants: index < 2,
-            journal: MemberLedger::default(),
+            journal: MemberJournalSummary::default(),
             ran_as: EtcdMemberId(index as u64),
             added: 0,
-            host: MemberHost {
-                etcd: MemberEtcd::Runs,
+            host: MemberHostState {
+                etcd: EtcdProcessState::Runs,
                 placed: MemberDirectoryState::Of(EtcdMemberId(index as u64)),
                 manifest_joins: false,
                 snapshot: false,
@@ -312,11 +313,11 @@ impl Model for ReinitialiseModel {
             }
             let has_new_data = own.journal.started.is_some_and(|id| own.host.placed == MemberDirectoryState::Of(id));
             let is_held = own.wants && own.journal.ended.is_none() && !has_new_data;
-            if world.pods > 0 && is_held && own.host.etcd == MemberEtcd::Runs {
+            if world.pods > 0 && is_held && own.host.etcd == EtcdProcessState::Runs {
                 actions.push(MemberAction::PodDies(node));
             }
             let joins = own.journal.started.is_some() && !own.journal.rejoined;
-            if world.disks > 0 && joins && own.host.etcd == MemberEtcd::Runs {
+            if world.disks > 0 && joins && own.host.etcd == EtcdProcessState::Runs {
                 actions.extend([true, false].map(|data| MemberAction::EtcdDies { node, data }));
             }
         }
@@ -335,22 +336,22 @@ impl Model for ReinitialiseModel {
                 }
                 next.cancels -= u8::from(cancel);
                 match decided {
-                    MemberNext::Record(record) => next.nodes[node].journal = world.nodes[node].journal.with(record),
-                    MemberNext::Carry(MemberEffect::Stop) if self.slow_stops => next.about_to_stop[node] = true,
-                    MemberNext::Carry(effect) => {
+                    MemberStep::Record(record) => next.nodes[node].journal = world.nodes[node].journal.with(record),
+                    MemberStep::Carry(MemberEffect::Stop) if self.slow_stops => next.about_to_stop[node] = true,
+                    MemberStep::Carry(effect) => {
                         if !next.carry(node, effect) || next == *world {
                             return None;
                         }
                         next.quorum_taken |= world.is_well() && !next.has_quorum();
                     }
                     // Whoever carries it out has everything run again at the end.
-                    MemberNext::Refuse(_) | MemberNext::Rest(Outcome::RolledBack)
-                        if world.nodes[node].host.etcd == MemberEtcd::Stopped =>
+                    MemberStep::Refuse(_) | MemberStep::Rest(Outcome::RolledBack)
+                        if world.nodes[node].host.etcd == EtcdProcessState::Stopped =>
                     {
                         next.carry(node, MemberEffect::StartOld);
                         next.nodes[node].journal.ended = Some(Outcome::RolledBack);
                     }
-                    MemberNext::Wait(_) | MemberNext::Refuse(_) | MemberNext::Rest(_) => return None,
+                    MemberStep::Wait(_) | MemberStep::Refuse(_) | MemberStep::Rest(_) => return None,
                 }
             }
             MemberAction::StopNow(node) => {
@@ -371,13 +372,13 @@ impl Model for ReinitialiseModel {
             MemberAction::PodDies(node) => {
                 next.pods -= 1;
                 next.about_to_stop[node] = false;
-                next.nodes[node].host.etcd = MemberEtcd::Stopped;
+                next.nodes[node].host.etcd = EtcdProcessState::Stopped;
                 next.nodes[node].host.hash_equal = None;
                 next.nodes[node].host.manifest_joins = false;
             }
             MemberAction::EtcdDies { node, data } => {
                 next.disks -= 1;
-                next.nodes[node].host.etcd = MemberEtcd::Stopped;
+                next.nodes[node].host.etcd = EtcdProcessState::Stopped;
                 next.nodes[node].host.hash_equal = None;
                 if !data {
                     next.nodes[node].host.placed = MemberDirectoryState::Nothing;

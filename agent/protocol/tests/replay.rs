@@ -8,7 +8,7 @@ mod world;
 use std::time::Duration;
 
 use lifeboat_crds::journal::{self, Entry, JOURNAL_FORMAT, Journal, Record};
-use lifeboat_protocol::{KEEP_TIME_EVERY, Ledger, NextStep, Observed, Terms, decide};
+use lifeboat_protocol::{JournalSummary, KEEP_TIME_EVERY, NextStep, Observed, OrderTerms, decide};
 use proptest::prelude::*;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
@@ -64,9 +64,9 @@ fn text(entries: &[Entry]) -> Vec<u8> {
     entries.iter().flat_map(|entry| journal::encode(entry).unwrap()).collect()
 }
 
-fn read(bytes: &[u8], terms: &Terms) -> (Ledger, usize) {
+fn read(bytes: &[u8], terms: &OrderTerms) -> (JournalSummary, usize) {
     match journal::decode(bytes).unwrap() {
-        Journal::Entries { entries, good: _ } => (Ledger::replay(&entries, terms).unwrap(), entries.len()),
+        Journal::Entries { entries, good: _ } => (JournalSummary::replay(&entries, terms).unwrap(), entries.len()),
         Journal::EndedElsewhere { .. } => panic!("another version's"),
     }
 }
@@ -104,7 +104,7 @@ proptest! {
             // Time is in it too: as old as the node that died, and as late.
             let timed: Vec<Entry> = entries.iter().map(|entry| Entry { elapsed_millis: 7001 * entry.sequence,
                 ..entry.clone() }).collect();
-            let lived = timed.iter().fold(Ledger::default(), |ledger, entry| {
+            let lived = timed.iter().fold(JournalSummary::default(), |ledger, entry| {
                 ledger.with(&entry.record, Duration::from_millis(entry.elapsed_millis))
             });
             let (ledger, _) = read(&text(&timed), &restore.setting.terms[0]);
@@ -182,7 +182,7 @@ fn carrying_an_effect_out_twice_changes_nothing_more() {
 #[test]
 fn time_that_passed_before_a_restart_counts() {
     let waited = Entry { format: JOURNAL_FORMAT, sequence: 0, elapsed_millis: 5000, record: Record::Waited };
-    assert_eq!(Ledger::sum(std::slice::from_ref(&waited)).elapsed, Duration::from_secs(5));
+    assert_eq!(JournalSummary::sum(std::slice::from_ref(&waited)).elapsed, Duration::from_secs(5));
     let stopped = Entry { record: Record::IntendQuiesced, ..waited };
-    assert_eq!(Ledger::sum(&[stopped]).quiesced_at, Some(Duration::from_secs(5)));
+    assert_eq!(JournalSummary::sum(&[stopped]).quiesced_at, Some(Duration::from_secs(5)));
 }

@@ -13,7 +13,7 @@ use lifeboat_master::data_volume::identity::read_wal_head;
 use lifeboat_master::data_volume::layout::{EtcdDirectories, StagingArea};
 use lifeboat_master::data_volume::new_data::clear_staging;
 use lifeboat_master::host::crashsafe::{self, sync_directory};
-use lifeboat_protocol::next::{DataSide, ExchangedTree};
+use lifeboat_protocol::next_step::{DataSide, ExchangedTree};
 use lifeboat_protocol::observed::{DatabaseLocks, PlacedTree, PlacedTrees, StagingState};
 use rustix::fs::RenameFlags;
 
@@ -69,7 +69,8 @@ impl DataTrees {
     pub fn look(&self, known: Option<Inodes>) -> Result<DataLayout, DataVolumeError> {
         if known.is_some_and(|known| known.wal.is_some() != self.place.wal_dir.is_some()) {
             return Err(DataVolumeError::Layout(
-                "etcd's manifest has another WAL directory than when the exchange was begun: put it back as it was"
+                "the WAL directory in etcd's manifest has changed since the restore began to swap the data: change it \
+                 back"
                     .to_owned(),
             ));
         }
@@ -147,7 +148,7 @@ impl DataTrees {
     /// Throws the restored data away. Only ever asked for while the old data is in place.
     pub fn discard(&mut self, known: Option<Inodes>) -> Result<(), DataVolumeError> {
         if !self.look(known)?.placed.is(DataSide::Old) {
-            return Err(DataVolumeError::Layout("the old data is not in place; nothing is thrown away".to_owned()));
+            return Err(DataVolumeError::Layout("the old data is not in place, so nothing is deleted".to_owned()));
         }
         self.new = None;
         for download in self.downloads() {
@@ -205,10 +206,15 @@ impl DataTrees {
                 (live.clone(), staged.clone(), placed.wal.unwrap_or(PlacedTree::Unknown))
             }
             (ExchangedTree::Wal, _, _) => {
-                return Err(DataVolumeError::Layout("there is no WAL of its own here".to_owned()));
+                return Err(DataVolumeError::Layout("this etcd has no separate WAL directory".to_owned()));
             }
         };
-        let lost = || DataVolumeError::Layout(format!("{} is not what the journal names", live.display()));
+        let lost = || {
+            DataVolumeError::Layout(format!(
+                "{} is not the directory that the restore's journal recorded",
+                live.display()
+            ))
+        };
         if lies == to.into() {
             return Ok(());
         }

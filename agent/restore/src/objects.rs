@@ -50,7 +50,7 @@ use crate::host_restores::executor_files::{ExecutorFiles, LARGEST_IDENTITY};
 use crate::host_restores::local_status::read_local_status;
 use crate::host_restores::restore_host::{RestoreHost, discover_restore_host};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const MANIFEST_READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Clone)]
 pub struct RestoreAgent {
@@ -125,8 +125,9 @@ impl RestoreAgent {
         if let Some(BucketKeys::Gcs(key)) = &reach.keys
             && key.is_federated()
         {
-            let words = "the keys of the store come by workload identity federation, whose token a host does not \
-                         have: name a Secret with a service account in spec.gcs.credentialsSecretRef";
+            let words = "the store's credentials come from workload identity federation, whose token is not available \
+                         outside the pod, where a restore runs: name a Secret with a service account key in \
+                         spec.gcs.credentialsSecretRef";
             return Err(HostRestoreError::Refused(words.to_owned()).into());
         }
         portable_files(location, &reach).map_err(|error| HostRestoreError::Failed(error.to_string()).into())
@@ -189,9 +190,10 @@ impl RestoreAgent {
         let known = self.keyring.current().await.known;
         let cancel = CancellationToken::new();
         let (store, cluster) = (store.as_ref(), order.backup.cluster.as_str());
-        let manifests = ClusterManifests { store, cluster, known: &known, patience: PATIENCE, cancel: &cancel };
+        let manifests =
+            ClusterManifests { store, cluster, known: &known, patience: MANIFEST_READ_TIMEOUT, cancel: &cancel };
         let found = manifests.fetch(&order.backup.backup_id).await.map_err(|error| {
-            let words = format!("restore {id} was ordered, and its backup is not found in the same location: {error}");
+            let words = format!("restore {id} was started, but its backup is not in the same location: {error}");
             HostRestoreError::Refused(words)
         })?;
         let is_of_object = order.request.namespace == self.namespace;
@@ -199,8 +201,8 @@ impl RestoreAgent {
             if !is_of_object {
                 tracing::warn!(
                     restore_id = %id,
-                    "a restore was ordered; this master joins it with a private key: run `lifeboat restore join \
-                     --location {} --identity KEYFILE` here",
+                    "a restore of an encrypted backup was started, and this master needs the private key to join it: \
+                     run `lifeboat restore join --location {} --identity KEYFILE` on this master",
                     shell_path(location)
                 );
             }
@@ -209,7 +211,7 @@ impl RestoreAgent {
         match seal_order(site, &offer).await? {
             SealOutcome::Sealed(..) | SealOutcome::Ignored(_, SealRefusal::Known) => {}
             SealOutcome::Ignored(_, reason) => {
-                tracing::info!(restore_id = %id, %reason, "this master takes no part");
+                tracing::info!(restore_id = %id, %reason, "this master does not take part in the restore");
                 return Ok(false);
             }
             SealOutcome::Nothing | SealOutcome::WantsJoinCode(_) => return Ok(false),
@@ -218,7 +220,7 @@ impl RestoreAgent {
         let files = file.portable(&StoreKeyArguments::none()).map_err(HostRestoreError::from)?;
         let provisions = ExecutorInputs { request: request.as_ref(), meeting: &files, source: None, identity: None };
         start_executor(site, &id, provisions).await?;
-        tracing::info!(restore_id = %id, author = %order.author, "joined what was ordered on another master");
+        tracing::info!(restore_id = %id, author = %order.author, "joined a restore that was started on another master");
         Ok(true)
     }
 }

@@ -37,24 +37,24 @@ pub struct EtcdBackupArguments {
     /// The file; never overwritten. `{time}` in its name becomes the time, such as 20261124-020304 (UTC).
     #[arg(long)]
     file: Option<PathBuf>,
-    /// Once the file is whole, remove the oldest files that were named by the same pattern, so that these many are
-    /// left. Needs `{time}` in the file's name.
+    /// Once the file is complete, remove the oldest files with the same name pattern, so that this many are left. Needs
+    /// `{time}` in the file's name.
     #[arg(long, value_name = "N", requires = "file", value_parser = clap::value_parser!(u16).range(1..))]
     keep_last: Option<u16>,
     #[command(flatten)]
     location: BackupLocationArguments,
-    /// Take the snapshot also where the member sees no leader, so that its data may be behind: for the last one before
-    /// the end. Into a file only.
+    /// Take the snapshot even if the member has no leader, so its data may be outdated: a last resort when the quorum
+    /// is lost. Only with --file.
     #[arg(long, requires = "file")]
     without_leader: bool,
-    /// Longest that etcd is read, in seconds: a slow reader makes its database grow. 90, unless it is said. Said with
-    /// --file, it is the longest for everything, the disk included.
+    /// Time limit for reading from etcd, in seconds (default 90): a slow reader makes its database grow. If given with
+    /// --file, it also covers writing to the disk.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     transfer_seconds: Option<u64>,
-    /// Say nothing of a backup that was made: for cron, which mails every word.
+    /// Print nothing on success: for cron, which mails all output.
     #[arg(short, long)]
     quiet: bool,
-    /// Form of the output.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t)]
     output: OutputFormat,
     #[command(flatten)]
@@ -67,13 +67,13 @@ pub struct EtcdBackupArguments {
 pub struct BackupCreateArguments {
     #[command(flatten)]
     location: BackupLocationArguments,
-    /// Longest that etcd is read, in seconds: a slow reader makes its database grow. 90, unless it is said.
+    /// Time limit for reading from etcd, in seconds (default 90): a slow reader makes its database grow.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     transfer_seconds: Option<u64>,
-    /// Say nothing of a backup that was made: for cron, which mails every word.
+    /// Print nothing on success: for cron, which mails all output.
     #[arg(short, long)]
     quiet: bool,
-    /// Form of the output.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t)]
     output: OutputFormat,
     #[command(flatten)]
@@ -151,13 +151,13 @@ pub async fn run(
 fn late(progress: &TaskProgress, limit: Duration) -> CommandError {
     let seconds = limit.as_secs();
     let read = match progress.bytes() {
-        Some((done, total)) if done < total => format!("etcd had given {} of {} MiB", done >> 20, total >> 20),
+        Some((done, total)) if done < total => format!("etcd had sent {} of {} MiB", done >> 20, total >> 20),
         Some(_) => "etcd had sent the whole snapshot, but the disk was still writing it".to_owned(),
-        None => "etcd had given nothing".to_owned(),
+        None => "etcd had sent nothing".to_owned(),
     };
     CommandError::Failed(format!(
-        "the backup was not whole within {seconds} s, and no file was made: {read}. Give it longer with \
-         --transfer-seconds, or look at what slows etcd or the disk down"
+        "the backup did not finish within {seconds} s, and no file was made: {read}. Allow more time with \
+         --transfer-seconds, or find out what slows etcd or the disk down"
     ))
 }
 
@@ -181,7 +181,7 @@ impl SnapshotFileTarget {
         if is_pipe || pattern.as_os_str() == "-" {
             return refused(format!(
                 "a backup goes into a file, not into a pipe or a device: name one, such as --file 'etcd-{TIME}.db', \
-                 and pack it afterwards"
+                 and compress it afterwards"
             ));
         }
         if pattern.starts_with("~") {
@@ -195,7 +195,10 @@ impl SnapshotFileTarget {
             return refused(format!("{shown} is a directory: name a file in it, such as --file {example}"));
         }
         if let Some(above) = directory_of(&pattern).filter(|above| has_time(above.as_os_str())) {
-            return refused(format!("{TIME} is understood in the file's name alone, not in {}", above.display()));
+            return refused(format!(
+                "{TIME} is replaced in the file's name alone, not in the directory {}",
+                above.display()
+            ));
         }
         if let Some(above) = directory_of(&pattern).filter(|above| !above.is_dir()) {
             let (above, typed) = (above.display(), shell_path(above));
@@ -230,7 +233,7 @@ impl SnapshotFileTarget {
         let failed = |path: &Path, error: std::io::Error| {
             let (made, path) = (made.display(), path.display());
             CommandError::Failed(format!(
-                "{made} is whole, but older ones were to go and {path} cannot be removed: {error}"
+                "{made} is complete, but --keep-last cannot remove the older file {path}: {error}"
             ))
         };
         let listed = std::fs::read_dir(self.directory()).map_err(|error| failed(self.directory(), error))?;

@@ -51,8 +51,8 @@ impl BackupReport {
     pub fn alarm_warning(&self) -> Option<String> {
         (!self.alarms.is_empty()).then(|| {
             format!(
-                "etcd has raised the alarm {}, and the backup holds it: mend its cause, clear it with `etcdctl alarm \
-                 disarm`, and make another one",
+                "etcd has raised the alarm {}, and the backup contains it: fix its cause, clear it with `etcdctl \
+                 alarm disarm`, and take another backup",
                 self.alarms.join(" and ")
             )
         })
@@ -61,11 +61,11 @@ impl BackupReport {
     pub fn words(&self) -> String {
         let revision = self.revision.map_or_else(|| "unknown".to_owned(), |revision| revision.to_string());
         let proven = match self.verified {
-            VerificationLevel::Checksum => "proven by its checksum alone",
-            VerificationLevel::Content | VerificationLevel::Members => "every page in use proven",
+            VerificationLevel::Checksum => "verified by its checksum only",
+            VerificationLevel::Content | VerificationLevel::Members => "every page in use verified",
         };
         let (place, more) = match (&self.file, &self.archive) {
-            (Some(file), _) => (file.display().to_string(), "Keep a copy off this machine.".to_owned()),
+            (Some(file), _) => (file.display().to_string(), "Keep a copy off this master.".to_owned()),
             (None, archive) => {
                 let id = self.backup_id.clone().unwrap_or_default();
                 (archive.clone().unwrap_or_default(), format!("See `lifeboat backup describe {id} --location FILE`."))

@@ -48,14 +48,14 @@ fn words_of(of_file: &ClusterEvidence, here: &ClusterEvidence) -> String {
     let named = of_file.uids.first().map_or(NO_CLUSTER, String::as_str);
     match (of_file.is_empty(), of_file.uids.is_empty(), here.uids.is_empty()) {
         (false, false, false) => format!(
-            "the file is of another cluster: its kube-system has UID {}, that of this node's data {}; if that is \
-             meant, pass --allow-other-cluster {named}",
+            "the file is of another cluster: its kube-system has UID {}, that in this master's data has {}; if this \
+             is intended, pass --allow-other-cluster {named}",
             uids(of_file),
             uids(here)
         ),
         (true, _, is_encrypted) => format!(
-            "there is no Kubernetes in the file, as in that of an etcd that came up empty, and this node's data is \
-             of {}; if that is meant, pass --allow-other-cluster {named}",
+            "the file holds no Kubernetes objects, like a snapshot of an etcd that started empty, and this master's \
+             data is of {}; if this is intended, pass --allow-other-cluster {named}",
             if is_encrypted {
                 "a cluster that encrypts its objects".to_owned()
             } else {
@@ -64,9 +64,9 @@ fn words_of(of_file: &ClusterEvidence, here: &ClusterEvidence) -> String {
         ),
         (false, is_file_encrypted, _) => format!(
             "the file seems to be of another cluster. {} encrypted at rest, so the UID of kube-system cannot be \
-             compared, and what else tells clusters apart differs; if you are sure of the file, pass \
+             compared, and the other details that identify a cluster differ; if you are sure of the file, pass \
              --allow-other-cluster {named}",
-            if is_file_encrypted { "Its objects are" } else { "The objects in this node's data are" }
+            if is_file_encrypted { "Its objects are" } else { "The objects in this master's data are" }
         ),
     }
 }

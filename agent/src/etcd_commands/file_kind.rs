@@ -85,12 +85,12 @@ fn of_directory(path: &Path) -> ForeignFile {
         Some(database) => ForeignFile::new(
             FileKind::Directory,
             "a directory of etcd's data",
-            format!("with etcd stopped, its database {} can be restored from", database.display()),
+            format!("stop etcd, then restore from its database {}", database.display()),
         ),
         None if path.join("manifest.json").is_file() => ForeignFile::new(
             FileKind::Directory,
             "the directory of an archive",
-            "`lifeboat backup fetch` makes a snapshot of it, and proves it",
+            "`lifeboat backup fetch` turns it into a verified snapshot",
         ),
         None => ForeignFile::new(FileKind::Directory, "a directory", "name the file in it"),
     }
@@ -98,7 +98,11 @@ fn of_directory(path: &Path) -> ForeignFile {
 
 fn of_special(kind: FileType) -> ForeignFile {
     let what = if kind.is_block_device() { "a disk" } else { "a pipe or a device" };
-    ForeignFile::new(FileKind::Other, what, "bring its content into a file first: it is read more than once")
+    ForeignFile::new(
+        FileKind::Other,
+        what,
+        "copy its content into a regular file first, because it is read more than once",
+    )
 }
 
 /// How compressed, packed and encrypted files begin, what they are called, and what to do about them.
@@ -108,15 +112,15 @@ const MAGICS: &[(&[u8], FileKind, &str, &str)] = &[
         &[0x28, 0xb5, 0x2f, 0xfd],
         FileKind::Archive,
         "an archive, compressed with zstd",
-        "`zstd -d` makes a snapshot of it; `lifeboat backup fetch` does that, and proves it",
+        "`zstd -d` turns it into a snapshot; `lifeboat backup fetch` does that and verifies it",
     ),
     (
         // age-encryption.org/v1.
         b"age-encryption.org/",
         FileKind::Archive,
         "an archive, encrypted with age",
-        "`age --decrypt -i KEYFILE`, then `zstd -d` make a snapshot of it; `lifeboat backup fetch` does that, and \
-         proves it",
+        "`age --decrypt -i KEYFILE`, then `zstd -d` turn it into a snapshot; `lifeboat backup fetch` does that and \
+         verifies it",
     ),
     (
         b"-----BEGIN AGE ENCRYPTED FILE",
@@ -125,7 +129,12 @@ const MAGICS: &[(&[u8], FileKind, &str, &str)] = &[
         "`age --decrypt -i KEYFILE` it first",
     ),
     (b"-----BEGIN PGP MESSAGE", FileKind::Packed, "encrypted with PGP, as text", "`gpg --decrypt` it first"),
-    (b"Salted__", FileKind::Packed, "encrypted with openssl", "`openssl enc -d` it first, by the cipher that was used"),
+    (
+        b"Salted__",
+        FileKind::Packed,
+        "encrypted with openssl",
+        "`openssl enc -d` it first, with the cipher that encrypted it",
+    ),
     (&[0x1f, 0x8b], FileKind::Packed, "compressed with gzip", "`gunzip` it first"),
     (b"BZh", FileKind::Packed, "compressed with bzip2", "`bunzip2` it first"),
     (&[0xfd, b'7', b'z', b'X', b'Z', 0], FileKind::Packed, "compressed with xz", "`unxz` it first"),
@@ -155,15 +164,15 @@ const MAGICS: &[(&[u8], FileKind, &str, &str)] = &[
     (
         b"SQLite format 3\0",
         FileKind::Other,
-        "an SQLite database, as k3s keeps its objects in without etcd",
+        "an SQLite database, which k3s uses in place of etcd",
         "k3s restores it: see its documentation",
     ),
     (b"\x7fELF", FileKind::Other, "a program", "name the file of the snapshot"),
     (
         &[0xff, 0xfe],
         FileKind::Text,
-        "text in UTF-16, as PowerShell makes of everything that goes through its `>`",
-        "what it was cannot be told from it any more: copy the snapshot again, with a program that copies files",
+        "text in UTF-16, which PowerShell makes of any output redirected with `>`",
+        "the original bytes are lost: copy the snapshot again, with a program that copies files",
     ),
     (BASE64, FileKind::Packed, "a database of etcd in base64", "`base64 -d` it first"),
 ];
@@ -173,7 +182,7 @@ const PGP: &str = "encrypted with PGP";
 
 fn of_head(head: &[u8]) -> Option<ForeignFile> {
     if head.is_empty() {
-        let next = "the copy or the backup that should have filled it failed: look there, and use another one";
+        let next = "the copy or backup that should have written it failed: find out why, and use another backup";
         return Some(ForeignFile::new(FileKind::Empty, "empty", next));
     }
     if head.get(16..20) == Some(BBOLT) && head.len() >= META {
@@ -184,8 +193,9 @@ fn of_head(head: &[u8]) -> Option<ForeignFile> {
         return Some(ForeignFile::new(FileKind::Damaged, what, "copy it again, or use another one"));
     }
     if head.iter().all(|byte| *byte == 0) {
-        let next = "room was made for it and never filled, as after a power cut or a failed copy: use another one";
-        return Some(ForeignFile::new(FileKind::Damaged, "nothing but zeros as far as its beginning goes", next));
+        let next =
+            "the file was allocated but never written, as after a power cut or a failed copy: use another backup";
+        return Some(ForeignFile::new(FileKind::Damaged, "a file that begins with nothing but zeros", next));
     }
     if let Some((_, kind, what, next)) = MAGICS.iter().find(|(magic, ..)| head.starts_with(magic)) {
         return Some(ForeignFile::new(*kind, *what, *next));
@@ -199,8 +209,8 @@ fn of_head(head: &[u8]) -> Option<ForeignFile> {
     }
     if is_raft_snapshot(head) {
         return of_etcd(
-            "a snapshot of etcd's log (member/snap/*.snap), with the keys of API version 2 alone".to_owned(),
-            "what Kubernetes keeps is in member/snap/db",
+            "a Raft snapshot of etcd (member/snap/*.snap), which holds only the keys of API version 2".to_owned(),
+            "the data of Kubernetes is in member/snap/db",
         );
     }
     if is_tar(head) {
@@ -212,8 +222,8 @@ fn of_head(head: &[u8]) -> Option<ForeignFile> {
     }
     if let Some(before) = memchr::memmem::find(head, &FIRST_PAGE) {
         let what =
-            format!("a database of etcd behind {before} bytes of something else, such as the greeting of a server");
-        let next = format!("`tail -c +{} FILE > OTHER` leaves them out", before + 1);
+            format!("a database of etcd preceded by {before} bytes of something else, such as an SSH login banner");
+        let next = format!("`tail -c +{} FILE > OTHER` strips them", before + 1);
         return Some(ForeignFile::new(FileKind::Damaged, what, next));
     }
     if is_piece(head) {
@@ -222,7 +232,7 @@ fn of_head(head: &[u8]) -> Option<ForeignFile> {
     }
     Some(of_text(head).unwrap_or_else(|| {
         let next = "name a snapshot, as `lifeboat etcd backup` or `etcdctl snapshot save` makes it";
-        ForeignFile::new(FileKind::Other, "no database of etcd, nor anything else that is known here", next)
+        ForeignFile::new(FileKind::Other, "neither a database of etcd nor anything else that lifeboat recognises", next)
     }))
 }
 
@@ -242,8 +252,8 @@ fn of_database(head: &[u8]) -> Option<ForeignFile> {
 fn changed_as_text() -> ForeignFile {
     ForeignFile::new(
         FileKind::Damaged,
-        "a database of etcd that went through a program which took it for text, and is damaged by that",
-        "copy it again as it is: with `scp`, in FTP's binary mode, or with `kubectl exec` without -t",
+        "a database of etcd that was damaged by a program which took it for text",
+        "copy it again unchanged: with `scp`, in FTP's binary mode, or with `kubectl exec` without -t",
     )
 }
 
@@ -304,22 +314,22 @@ fn of_text(head: &[u8]) -> Option<ForeignFile> {
     let (what, next) = if lower.starts_with("<!doctype html") || lower.starts_with("<html") {
         ("an HTML page", failed)
     } else if lower.starts_with("<?xml") || lower.starts_with("<error") {
-        ("XML, as stores answer with what went wrong", failed)
+        ("XML, probably the error response of an object store", failed)
     } else if lower.starts_with('{') && text.contains("\"bumpTo\"") {
-        ("the order of a restore", "give it with --order, and with --file the snapshot that it lies beside")
+        ("the order of a restore", "pass it with --order, and the snapshot that it belongs to with --file")
     } else if lower.starts_with('{') && text.contains("\"backupId\"") {
-        ("the manifest of an archive", "`lifeboat backup fetch` makes a snapshot of the archive, and proves it")
+        ("the manifest of an archive", "`lifeboat backup fetch` turns the archive into a verified snapshot")
     } else if lower.starts_with('[') && lower.contains("etcdevent") {
         (
             "a delta snapshot of Gardener's etcd-backup-restore",
-            "it holds changes alone: `etcdbrctl restore` puts them upon the full snapshot before it",
+            "it holds only changes: `etcdbrctl restore` applies them to the full snapshot before it",
         )
     } else if lower.starts_with(['{', '[']) {
         ("JSON", "name the file of the snapshot")
     } else if lower.starts_with("version https://git-lfs") {
-        ("a pointer of Git LFS, in the place of the file", "`git lfs pull` fetches the file")
+        ("a Git LFS pointer instead of the file", "`git lfs pull` fetches the file")
     } else if lower.starts_with("apiversion:") || lower.starts_with("---") {
-        ("YAML, as `kubectl get -o yaml` prints objects", "that is no backup of etcd: `kubectl apply` reads it")
+        ("YAML, as `kubectl get -o yaml` prints objects", "that is not a backup of etcd: `kubectl apply` reads it")
     } else {
         ("text", "name the file of the snapshot")
     };

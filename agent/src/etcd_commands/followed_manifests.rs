@@ -59,14 +59,14 @@ fn followed_words(
     }
     Some(if is_moved {
         format!(
-            "the kubelet still follows {etcd} and may start etcd before the other masters are ready: \
-             `mkdir -p /root/manifest-copies && mv {etcd} /root/manifest-copies/` first"
+            "the kubelet still watches {etcd} and may start etcd before the other masters are ready: run `mkdir -p \
+             /root/manifest-copies && mv {etcd} /root/manifest-copies/` first"
         )
     } else {
         format!(
-            "the kubelet follows {etcd} and starts etcd whenever it has ended. Take the control plane from it on \
-             every master first, here by `mkdir -p /root/manifests && mv {all} /root/manifests/`; then pass \
-             --manifest-dir /root/manifests",
+            "the kubelet watches {etcd} and restarts etcd whenever it stops. First move the control plane's manifests \
+             away on every master, on this one with `mkdir -p /root/manifests && mv {all} /root/manifests/`; then \
+             pass --manifest-dir /root/manifests",
             all = files_of(&[&CLIENTS[..], &[ETCD]].concat()),
         )
     })
@@ -104,7 +104,7 @@ mod tests {
     fn whoever_left_the_manifests_in_place_is_told_how_to_move_them_by_their_own_names() {
         let here = [("api server.yml", "kube-apiserver"), ("kube-etcd.yaml", ETCD), ("proxy.yaml", "haproxy")];
         let said = words(&here, None).unwrap();
-        assert!(said.starts_with("the kubelet follows /etc/kubernetes/manifests/kube-etcd.yaml and"), "{said}");
+        assert!(said.starts_with("the kubelet watches /etc/kubernetes/manifests/kube-etcd.yaml and"), "{said}");
         let command = format!("mv '{FOLLOWED}/api server.yml' {FOLLOWED}/kube-etcd.yaml /root/manifests/`");
         assert!(said.contains(&command) && said.ends_with("--manifest-dir /root/manifests"), "{said}");
         assert_eq!(words(&here[..1], None), None);

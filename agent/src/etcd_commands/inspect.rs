@@ -36,9 +36,9 @@ const STOPPED: &str = "stopped before all of the file was read";
 /// Flags of `etcd inspect`.
 #[derive(Debug, clap::Args)]
 pub struct InspectArguments {
-    /// The file: a snapshot, a copy of etcd's member/snap/db, or whatever was kept as one.
+    /// The file: a snapshot, a copy of etcd's member/snap/db, or any file that is supposed to be a backup.
     file: PathBuf,
-    /// Form of the output.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t)]
     output: OutputFormat,
 }
@@ -174,22 +174,21 @@ fn inspect(path: &Path, stop: &AtomicBool) -> Result<(InspectedFile, Option<Stri
             let is_sound = matches!(source, SnapshotError::ChecksumMismatch { .. })
                 && prove_kept_file(path, true, stop, |_| Ok(())).is_ok();
             let next = if is_sound {
-                "use another copy, or another backup. Where there is none: every page in use is sound, so `lifeboat \
-                 etcd restore --skip-hash-check` takes it, and what changed on the way comes back changed"
+                "use another copy, or another backup. If there is none: every page in use is sound, so `lifeboat etcd \
+                 restore --skip-hash-check` accepts it, but any corrupted values are restored as they are"
             } else {
                 "it cannot be restored from: use another copy, or another backup"
             };
             let next = next.to_owned();
             return Ok((
-                told(FileKind::Damaged, format!("a database, but not a sound one of etcd: {source}")),
+                told(FileKind::Damaged, format!("a database, but not a sound etcd database: {source}")),
                 Some(next),
             ));
         }
         Err(FileRestoreError::TornCopy { source, .. }) => {
             let next = "copy it again with etcd stopped, or take a snapshot with `lifeboat etcd backup`".to_owned();
-            let what = format!(
-                "a copy of etcd's database that is torn, as copies are that are made while etcd runs: {source}"
-            );
+            let what =
+                format!("an inconsistent (torn) copy of etcd's database, as copies made while etcd runs are: {source}");
             return Ok((told(FileKind::Damaged, what), Some(next)));
         }
         Err(FileRestoreError::Interrupted) => return Err(CommandError::Failed(STOPPED.to_owned())),
@@ -199,13 +198,13 @@ fn inspect(path: &Path, stop: &AtomicBool) -> Result<(InspectedFile, Option<Stri
         (true, _) => (FileKind::Snapshot, "a snapshot of etcd; its SHA-256 is right, and every page in use is sound"),
         (false, true) => (
             FileKind::DatabaseCopy,
-            "a copy of etcd's database (member/snap/db); every page in use is sound, and no SHA-256 proves the \
-             values: restore it with --skip-hash-check",
+            "a copy of etcd's database (member/snap/db); every page in use is sound, but there is no SHA-256 to \
+             verify the values: restore it with --skip-hash-check",
         ),
         (false, false) => (
             FileKind::DatabaseCopy,
-            "a snapshot of etcd without the SHA-256 at its end; every page in use is sound, and nothing proves the \
-             values: restore it with --skip-hash-check",
+            "a snapshot of etcd without the SHA-256 at its end; every page in use is sound, but the values cannot be \
+             verified: restore it with --skip-hash-check",
         ),
     };
     let content = read_content(path, &kept, stop).map_err(|error| CommandError::Failed(error.to_string()))?;
@@ -368,14 +367,14 @@ impl InspectedContent {
                 format!("{time:.0}, the newest time in the objects that can be read; others are encrypted")
             }
             (None, true) => "unknown: its objects are encrypted at rest".to_owned(),
-            (None, false) => "unknown: no object says a time".to_owned(),
+            (None, false) => "unknown: no object has a timestamp".to_owned(),
         };
         line("state of", &newest);
         let cluster = match (&self.cluster_uid, self.objects.is_empty()) {
             (Some(uid), _) => format!("{uid}, the UID of kube-system"),
             (None, false) if is_encrypted => "unknown: the namespace kube-system is encrypted at rest".to_owned(),
             (None, false) => "unknown: there is no namespace kube-system that can be read".to_owned(),
-            (None, true) => "none: there is no Kubernetes in it".to_owned(),
+            (None, true) => "none: it holds no Kubernetes objects".to_owned(),
         };
         line("cluster", &cluster);
         for InspectedMember { id, name, peer_urls, is_listed, role } in &self.members {

@@ -48,7 +48,9 @@ impl OrderFile {
             Err(FileRestoreError::NoOrder(_)) => None,
             Ok(_) | Err(_) if is_replaced => Some(aside),
             Err(error) => {
-                return Err(CommandError::Refused(format!("{error}; --replace-order makes a new one, and keeps this")));
+                return Err(CommandError::Refused(format!(
+                    "{error}; --replace-order makes a new one, and keeps the old file under another name"
+                )));
             }
             Ok(earlier) if was_followed(place, &earlier, &path)? => {
                 let code = short_code(&digest_of(&earlier, &path)?);
@@ -66,7 +68,7 @@ impl OrderFile {
         let aside = self.aside.as_ref()?;
         Some(format!(
             "This order takes the place of an older one, kept as {}. Every master needs the new one before etcd \
-             starts anywhere, also where the old one was followed or staged.",
+             starts anywhere, including masters that have staged or carried out the old one.",
             aside.display()
         ))
     }
@@ -82,7 +84,10 @@ impl OrderFile {
         if is_written {
             return Ok(());
         }
-        Err(CommandError::Refused(format!("{} was made meanwhile: is somebody else restoring here?", path.display())))
+        Err(CommandError::Refused(format!(
+            "{} was created while this command ran: is somebody else restoring this master?",
+            path.display()
+        )))
     }
 
     /// Takes that back: an order that no master follows would only be in the way.
@@ -103,10 +108,10 @@ pub(super) fn was_followed(place: &EtcdDirectories, order: &FileOrder, path: &Pa
 
 fn followed_words(path: &Path, code: &str) -> String {
     format!(
-        "{} exists already, and this master followed it (order {code}): where others are still to be restored \
-         alike, bring it to them and give it there with --order. To restore all of them once more, pass \
-         --replace-order: that makes a new order and keeps this one aside, and every master needs the new one before \
-         etcd starts anywhere",
+        "{} exists already, and this master was restored with it (order {code}). If other masters still need this \
+         restore, copy the order to them and pass it there with --order. To restore all masters again, pass \
+         --replace-order: that creates a new order and keeps this one under another name, and every master needs the \
+         new one before etcd starts anywhere",
         path.display()
     )
 }

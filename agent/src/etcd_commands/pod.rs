@@ -36,15 +36,14 @@ const INSTALLED: &str = "etcd-pod-installed";
 pub enum EtcdPodAction {
     /// Put the supervisor into this master's manifest of etcd; the kubelet restarts etcd then.
     Install(EtcdPodInstallArguments),
-    /// Take it out again, every other byte left as it is; the kubelet restarts etcd then.
+    /// Remove the supervisor from the manifest, changing nothing else; the kubelet restarts etcd then.
     Uninstall(EtcdPodManifestArguments),
 }
 
 /// Flags of `etcd-pod install`.
 #[derive(Debug, clap::Args)]
 pub struct EtcdPodInstallArguments {
-    /// Client URL of another member, where etcd on this master does not run any more and so does not tell; may be given
-    /// several times.
+    /// Client URL of another member, if etcd on this master is down and cannot list them; may be given several times.
     #[arg(long = "endpoint", value_name = "URL")]
     endpoints: Vec<String>,
     #[command(flatten)]
@@ -54,7 +53,7 @@ pub struct EtcdPodInstallArguments {
 /// Flags of both.
 #[derive(Debug, clap::Args)]
 pub struct EtcdPodManifestArguments {
-    /// Form of the output.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t)]
     output: OutputFormat,
     #[command(flatten)]
@@ -109,9 +108,9 @@ pub async fn run_pod_action(action: EtcdPodAction, out: &mut (dyn Write + Send))
         check_understood(&node, &text)?;
         let insertion =
             SupervisorInsertion { directory: DIRECTORY.to_owned(), flags: flags(&node, given, &mut remarks).await? };
-        (insert_supervisor(&text, &insertion), "etcd is restarted under lifeboat's supervisor by the kubelet")
+        (insert_supervisor(&text, &insertion), "the kubelet restarts etcd under lifeboat's supervisor")
     } else {
-        (remove_supervisor(&text), "etcd is restarted without lifeboat's supervisor by the kubelet")
+        (remove_supervisor(&text), "the kubelet restarts etcd without lifeboat's supervisor")
     };
     let changed = changed.map_err(|words| CommandError::Refused(format!("{}: {words}", path.display())))?;
     // The mark is never there without the supervisor, whatever a kill cuts off.
@@ -123,7 +122,7 @@ pub async fn run_pod_action(action: EtcdPodAction, out: &mut (dyn Write + Send))
         crashsafe::remove_file(&mark)?;
         crashsafe::replace_file(&path, changed.as_bytes(), mode)?;
     }
-    let mut words = format!("{} is changed: {words}; one master at a time\n", path.display());
+    let mut words = format!("{} is changed: {words}. Change one master at a time\n", path.display());
     words.extend(remarks.iter().map(|remark| format!("{remark}\n")));
     Ok(print_report(out, output, &words, &ManifestChange { manifest: path, installed: is_install, remarks })?)
 }
@@ -134,7 +133,8 @@ pub fn is_missing(node: &LocalMaster) -> Option<String> {
     node.state_dir.join(INSTALLED).exists().then(|| {
         format!(
             "lifeboat's supervisor was installed in front of etcd and is not in {} any more (`kubeadm upgrade` \
-             writes it anew): `lifeboat etcd-pod install` puts it in again, `lifeboat etcd-pod uninstall` forgets it",
+             rewrites that file): run `lifeboat etcd-pod install` to add it again, or `lifeboat etcd-pod uninstall` \
+             to do without it",
             manifest.display()
         )
     })
@@ -146,20 +146,20 @@ fn check_nothing_is_pending(place: &EtcdDirectories, is_install: bool) -> Result
     let files = [place.restore_db(), place.failed(), place.command()];
     if let Some(path) = files.iter().find(|path| path.symlink_metadata().is_ok()) {
         return Err(CommandError::Refused(format!(
-            "{} exists, so an operation on this member is not over: see `lifeboat etcd restore --status` and \
-             `lifeboat etcd status`, end it or take it back, then try again",
+            "{} exists, so an operation on this member has not finished: see `lifeboat etcd restore --status` and \
+             `lifeboat etcd status`, finish or cancel it, then try again",
             path.display()
         )));
     }
     if find_unfinished_exchange(place)?.is_some() {
         return Err(CommandError::Refused(
-            "a restore was begun here and is not over: see `lifeboat etcd restore --status`".into(),
+            "a restore was started on this master and has not finished: see `lifeboat etcd restore --status`".into(),
         ));
     }
     let has_data = read_wal_head(&place.wal()).map_err(FileRestoreError::disk("read", &place.wal()))?.is_some();
     if !is_install && !has_data {
         return Err(CommandError::Refused(
-            "this member has no data, and without the supervisor etcd could found an empty cluster in its place: \
+            "this member has no data, and without the supervisor etcd could start an empty cluster in its place: \
              re-initialise the member or restore it first"
                 .into(),
         ));
@@ -177,7 +177,7 @@ fn check_program(node: &LocalMaster) -> Result<(), CommandError> {
         return Ok(());
     }
     Err(CommandError::Refused(format!(
-        "{} is not there: copy this program to it, with mode 0755, on the host",
+        "{} does not exist on this master: copy this program there, with mode 0755",
         program.display()
     )))
 }
@@ -207,10 +207,11 @@ async fn flags(node: &LocalMaster, given: Vec<String>, remarks: &mut Vec<String>
         Err(error) => {
             endpoints.extend(guess_client_urls(&found.initial_cluster, &found.peer_urls, client.url()));
             let known = if endpoints.is_empty() {
-                "no other member is known here: say where one answers with `lifeboat etcd reinitialize --endpoint URL`"
+                "no other member is known to this master: give the client URL of one with `lifeboat etcd reinitialize \
+                 --endpoint URL`"
                     .to_owned()
             } else {
-                format!("the others are looked for at {}", endpoints.join(", "))
+                format!("the supervisor will look for the other members at {}", endpoints.join(", "))
             };
             remarks.push(format!("{error}. {known}"));
         }

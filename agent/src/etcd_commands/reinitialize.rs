@@ -33,22 +33,22 @@ pub struct ReinitializeArguments {
     /// Wait for the result.
     #[arg(long)]
     wait: bool,
-    /// How long to wait, in seconds; the work goes on beyond that (exit 3).
+    /// How long to wait, in seconds; after that the work continues in the background (exit 3).
     #[arg(long, default_value_t = 900, value_name = "SECONDS")]
     timeout: u64,
-    /// Client URL of another member, where this master has lost all it knew of them; may be given several times.
+    /// Client URL of another member, if this master has lost its list of members; may be given several times.
     #[arg(long = "endpoint", value_name = "URL")]
     endpoints: Vec<String>,
-    /// Give the command also where no other member answers this host, because you know that all of them serve: it has
-    /// no network, or does not know their names. For Kublr's own etcd pod; Lifeboat's supervisor asks the others
+    /// Continue even if no other member answers this master (it has no network, or cannot resolve their names). Use it
+    /// only if you know that all of them serve. For Kublr's own etcd pod; Lifeboat's supervisor checks the others
     /// itself.
     #[arg(long)]
     no_quorum_check: bool,
-    /// Do it once more, although it was done within the last 15 minutes and the member votes; otherwise that is only
-    /// said.
+    /// Re-initialise even if that was done within the last 15 minutes and the member votes. Without it, the earlier
+    /// result is shown.
     #[arg(long)]
     again: bool,
-    /// Form of the output.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t)]
     output: OutputFormat,
     #[command(flatten)]
@@ -95,7 +95,12 @@ pub async fn run(
         )));
     }
     let path = place.command();
-    let busy = || CommandError::Refused(format!("{} is there already: a command is being done", path.display()));
+    let busy = || {
+        CommandError::Refused(format!(
+            "{} is there already: an earlier command has not finished; see `lifeboat etcd status`",
+            path.display()
+        ))
+    };
     let is_supervised = node.discovery().is_supervised;
     if !is_supervised && !is_given(&place) {
         // Lifeboat's supervisor asks the others itself, and refuses; whether another pod does, nobody knows.
@@ -112,7 +117,7 @@ pub async fn run(
     if !wait {
         let who = if is_supervised { "etcd's supervisor" } else { "etcd's pod" };
         let words = format!(
-            "{} is written; {who} obeys within seconds, or at its next start. The result comes into {}\n",
+            "{} is written; {who} runs it within seconds, or at its next start. The result will be in {}\n",
             path.display(),
             place.command_result().display()
         );
@@ -131,7 +136,8 @@ pub async fn run(
         wait_a_moment(deadline, cancel, || {
             if path.exists() {
                 return format!(
-                    "{} was not taken yet, or is not over: see whether etcd's pod runs, and its log",
+                    "{} was not taken yet, or the command has not finished: check that etcd's pod runs, and read its \
+                     log",
                     path.display()
                 );
             }

@@ -42,47 +42,48 @@ pub struct EtcdRestoreArguments {
     /// The snapshot to restore from; the same on every master.
     #[arg(long)]
     file: Option<PathBuf>,
-    /// FILE.order, as the first master by name wrote it beside the file; needed on every other one.
+    /// The order file, FILE.order, that the first master (sorted by name) wrote beside the snapshot; needed on every
+    /// other master.
     #[arg(long, requires = "file")]
     order: Option<PathBuf>,
-    /// Restore now, instead of at the next start of etcd; etcd and the API server must be stopped. Without --file: go
-    /// on with what is staged, or end what was cut off.
+    /// Restore now, instead of at the next start of etcd; etcd and the API server must be stopped. Without --file:
+    /// carry out the staged restore, or finish an interrupted one.
     #[arg(long)]
     perform: bool,
-    /// Take back what is staged, or end the hold of a restore that failed.
+    /// Cancel the staged restore, or let etcd start again after a restore that failed.
     #[arg(long, conflicts_with_all = ["file", "perform", "status"])]
     abort: bool,
     /// Show what is staged, what became of the last restore, and what old data is kept.
     #[arg(long, conflicts_with_all = ["file", "perform"])]
     status: bool,
-    /// Once the restored etcd serves, on every master: take back the alarms that the snapshot brought along, and make
-    /// room in a database that is near its quota. etcd's supervisor does it by itself.
+    /// Run on every master once the restored etcd serves: clear the alarms that came with the snapshot, and make room
+    /// in a database that is near its quota. etcd's supervisor does this by itself.
     #[arg(long, conflicts_with_all = ["file", "perform", "abort", "status"])]
     after_start: bool,
-    /// A member of the new cluster, where the list in the file is no longer right; once for each master.
+    /// A member of the restored cluster, if the list in the file is outdated; once for each master.
     #[arg(long = "member", value_name = "NAME=PEERURL", requires = "file", conflicts_with = "order",
         value_parser = parse_member)]
     members: Vec<MemberAddress>,
-    /// A member of the file that is gone for good, or has another name now; one without a name by its peer URL. May be
-    /// given several times.
+    /// A member in the file that is gone for good or was renamed; for one without a name, its peer URL. May be given
+    /// several times.
     #[arg(long, value_name = "NAME", requires = "file", conflicts_with = "order")]
     lost: Vec<String>,
-    /// Make a new order where FILE.order is there already, also where this master followed that one: it is kept aside.
-    /// Every master needs the new one before etcd starts anywhere.
+    /// Create a new order even if FILE.order exists or this master was restored with it; the old one is kept under
+    /// another name. Every master needs the new one before etcd starts anywhere.
     #[arg(long, requires = "file", conflicts_with = "order")]
     replace_order: bool,
-    /// Accept a file without the SHA-256 that ends a snapshot, as a copy of member/snap/db, or with a wrong one. Every
-    /// page in use is proven all the same.
+    /// Accept a file whose final SHA-256 is wrong or missing, as in a copy of member/snap/db. Every page in use is
+    /// still verified.
     #[arg(long, requires = "file")]
     skip_hash_check: bool,
     /// Accept a file of another cluster, named by the UID of its kube-system namespace; `none` where the file names
     /// none, because it holds no Kubernetes or is encrypted at rest.
     #[arg(long, value_name = "UID", requires = "file")]
     allow_other_cluster: Option<String>,
-    /// Version of etcd on this node, where neither its image nor its data tells.
+    /// Version of etcd on this master, if neither its image tag nor its data shows it.
     #[arg(long, value_name = "MINOR")]
     etcd_version: Option<EtcdMinorVersion>,
-    /// Form of the output.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t)]
     output: OutputFormat,
     #[command(flatten)]
@@ -148,7 +149,7 @@ pub async fn run(
         let (result, room) = settle_after_start(&node.client().await?, node.discovery().quota, &place.result()).await?;
         let words = result.after_start.unwrap_or_default() + "\n";
         print_report(out, output, &words, &report(FileRestoreState::Nothing, &place, None))?;
-        let is_full = "etcd will soon take no writes: what is in use fills its quota. Raise --quota-backend-bytes in \
+        let is_full = "etcd will soon take no writes: the data in use fills its quota. Raise --quota-backend-bytes in \
                        its manifest";
         return if room.is_full { Err(CommandError::Failed(is_full.to_owned())) } else { Ok(()) };
     }
@@ -202,7 +203,7 @@ fn run_blocking(
             go_on(arguments, node, &place, &lock, Some(proven), stop)
         }
         (Some(_), true) => Err(CommandError::Refused(format!(
-            "nothing is staged anew: {}",
+            "nothing is staged by this command: {}",
             describe_pending_restore(node, &place, next)
         ))),
         (None, true) => go_on(arguments, node, &place, &lock, None, stop),
@@ -235,18 +236,24 @@ pub(super) fn describe_pending_restore(node: &LocalMaster, place: &EtcdDirectori
     match next {
         PendingRestore::Nothing => format!("nothing is staged in {}{}", place.volume.display(), last_words(place)),
         PendingRestore::Held if is_supervised => {
-            format!("a restore failed, and no etcd is started here until `{abort}`, or a new --file")
+            format!(
+                "a restore failed, and etcd is kept from starting on this master until you run `{abort}` or restore \
+                 again with --file"
+            )
         }
-        PendingRestore::Held => format!("a restore failed; start no etcd here before `{abort}`, or a new --file"),
-        PendingRestore::Staged if node.reads_control_files() => format!(
-            "a restore is staged{code}; the next start of etcd does it, at once where its pod is held, or \
-             `{perform}`; `{abort}` takes it back"
+        PendingRestore::Held => format!(
+            "a restore failed; do not start etcd on this master until you have run `{abort}` or restored again with \
+             --file"
         ),
-        PendingRestore::Staged => format!("a restore is staged{code}; `{perform}` does it, `{abort}` takes it back"),
+        PendingRestore::Staged if node.reads_control_files() => format!(
+            "a restore is staged{code}; it runs at the next start of etcd (at once if etcd's pod is already waiting), \
+             or now with `{perform}`; `{abort}` cancels it"
+        ),
+        PendingRestore::Staged => format!("a restore is staged{code}; `{perform}` runs it, `{abort}` cancels it"),
         PendingRestore::Exchanging => format!(
-            "the new data takes the place of the old{code}, which cannot be taken back any more; {}`{perform}` ends \
-             it. The old data is kept",
-            if is_supervised { "the next start of etcd, or " } else { "start no etcd here before: " }
+            "the restored data is replacing the old data{code}, and that cannot be taken back any more; {}`{perform}` \
+             finishes it. The old data is kept",
+            if is_supervised { "the next start of etcd, or " } else { "do not start etcd on this master until " }
         ),
     }
 }
@@ -314,7 +321,8 @@ fn check_same(
 ) -> Result<ProvenSnapshot, CommandError> {
     let other = |what: &str| {
         CommandError::Refused(format!(
-            "a restore by another {what} was begun here: `{}` goes on with that one, and `{}` shows how far it is",
+            "a restore with another {what} was started on this master: `{}` continues that one, and `{}` shows its \
+             progress",
             node.restore_command("--perform"),
             node.restore_command("--status"),
         ))
@@ -352,8 +360,8 @@ fn check_obeyed(node: &LocalMaster, is_performed: bool) -> Result<(), CommandErr
     }
     if node.discovery().is_wal_volume {
         return Err(CommandError::Refused(
-            "the WAL directory is the root of a volume in etcd's pod, where it cannot change places with another \
-             directory: restore now with --perform"
+            "the WAL directory is the root of a volume in etcd's pod, so it cannot be swapped from inside the pod: \
+             restore now with --perform"
                 .to_owned(),
         ));
     }
@@ -393,43 +401,47 @@ fn words_of(
     }
     if !is_alone {
         line(format!(
-            "Every master ({}) needs the same file and the same order: compare the code above. Start none before all \
-             are ready.",
+            "Every master ({}) needs the same file and the same order: compare the order code above. Do not start \
+             etcd on any master before all are ready.",
             members.join(", ")
         ));
     }
     if is_performed {
-        line("The restore is done now; etcd stays stopped.".to_owned());
+        line("Restoring now; etcd stays stopped.".to_owned());
     } else {
         let file = place.restore_db();
         line(if is_awaited {
             format!(
-                "etcd is held back here: where its pod runs, it restores from {} within seconds; else at its start.",
+                "etcd is being kept from starting on this master. If its pod is running, it restores from {} within \
+                 seconds; otherwise when the pod starts.",
                 file.display()
             )
         } else {
             format!("At its next start etcd's pod restores from {}.", file.display())
         });
-        line(format!("Until then `{}` takes it back.", node.restore_command("--abort")));
-        line(format!("What happens is at the top of its container's log; the result in {}.", place.result().display()));
+        line(format!("Until then `{}` cancels the restore.", node.restore_command("--abort")));
+        line(format!(
+            "Progress is at the top of the etcd container's log; the result will be in {}.",
+            place.result().display()
+        ));
     }
-    line(format!("What was changed after revision {} is gone then; the old data is kept.", order.snapshot.revision));
+    line(format!("The restore undoes all changes after revision {}; the old data is kept.", order.snapshot.revision));
     if node.discovery().platform == Platform::Kublr && !node.discovery().is_supervised {
         line(
-            "Kublr's own etcd pod does the restore: it takes the file and ignores the order, so neither a new token \
-             nor the bump of revisions; restart all kubelets and controllers afterwards, or run `lifeboat etcd-pod \
-             install` first."
+            "Kublr's own etcd pod does the restore. It uses the file but ignores the order, so it sets no new cluster \
+             token and does not raise the revision: restart all kubelets and controllers afterwards, or run `lifeboat \
+             etcd-pod install` first."
                 .to_owned(),
         );
     }
     if order.snapshot.alarms > 0 {
         let what = if node.discovery().is_supervised {
-            "etcd's supervisor takes them back after the start, and says so in restore-result."
+            "etcd's supervisor clears them after the start, and reports that in restore-result."
         } else {
-            "etcd takes no write until they are gone. Once it serves again, on every master: `lifeboat etcd restore \
-             --after-start`."
+            "etcd takes no write until they are cleared. Once it serves again, run on every master: `lifeboat etcd \
+             restore --after-start`."
         };
-        line(format!("The snapshot holds alarms, which come back with it: {what}"));
+        line(format!("The snapshot holds alarms, which are restored with it: {what}"));
     }
     for remark in remarks {
         line(remark.clone());
@@ -475,7 +487,9 @@ fn go_on(
             let words = "restored; start etcd and the API servers once every master is restored\n".to_owned();
             return Ok(FileRestoreAnswer::done(words, report(FileRestoreState::Restored, place, order.as_ref())));
         }
-        Ok(FileRestoreOutcome::Nothing | FileRestoreOutcome::Held) => "what was staged has gone".to_owned(),
+        Ok(FileRestoreOutcome::Nothing | FileRestoreOutcome::Held) => {
+            "the staged restore is no longer there: see `lifeboat etcd restore --status`".to_owned()
+        }
         Err(error) => error.to_string(),
     };
     // Whatever it was, something was changed or begun by now: this is no refusal.
@@ -509,12 +523,12 @@ fn abort(node: &LocalMaster, place: &EtcdDirectories, next: PendingRestore) -> R
     result.write(&place.result())?;
     remove_unused_staging(place)?;
     let warning = if was_failed {
-        "\nThe restore had failed here. If other masters were restored, this one does not belong to their cluster \
-         any more: restore it too, or have it join them with `lifeboat etcd reinitialize`."
+        "\nThe restore had failed on this master. If other masters were restored, this one no longer belongs to their \
+         cluster: restore it too, or have it join them with `lifeboat etcd reinitialize`."
     } else {
         ""
     };
-    let words = format!("taken back: etcd starts with its old data{warning}\n");
+    let words = format!("restore cancelled: etcd starts with its old data{warning}\n");
     Ok(FileRestoreAnswer::done(words, report(FileRestoreState::Nothing, place, None)))
 }
 

@@ -73,7 +73,7 @@ pub fn prove_stopped(node: &LocalMaster, place: &EtcdDirectories) -> Result<Opti
     check_no_open_files(place)?;
     if let Some(address) = find_listening_address(&node.addresses()) {
         return Err(CommandError::Refused(format!(
-            "something answers at {address}: stop etcd and the API server on this node first, and keep them stopped \
+            "something answers at {address}: stop etcd and the API server on this master first, and keep them stopped \
              until every master is ready"
         )));
     }
@@ -89,8 +89,8 @@ fn check_order_fits(file: &Path) -> Result<(), CommandError> {
     }
     accessat(CWD, directory, Access::WRITE_OK, AtFlags::EACCESS).map_err(|error| {
         CommandError::Refused(format!(
-            "{} cannot be written to ({}), and the order for the other masters is left there, beside the file: copy \
-             the file to another directory first",
+            "{} cannot be written to ({}), but the order for the other masters must be saved there, beside the file: \
+             copy the file to another directory first",
             directory.display(),
             std::io::Error::from(error),
         ))
@@ -105,8 +105,8 @@ fn check_outlasts(file: &Path, place: &EtcdDirectories) -> Result<(), CommandErr
         return Ok(());
     }
     Err(CommandError::Refused(format!(
-        "{} lies in etcd's own data, which this restore puts aside, and the other masters need the file too: `cp {} \
-         /root/etcd-{}.db` first, and restore from that copy",
+        "{} lies in etcd's own data, which this restore moves aside, and the other masters need the file too: run `cp \
+         {} /root/etcd-{}.db` first, and restore from that copy",
         file.display(),
         shell_path(file),
         timestamped_name(),
@@ -263,7 +263,7 @@ fn read_live(place: &EtcdDirectories, stop: &AtomicBool, remarks: &mut Vec<Strin
     match prove_database(&database, stop) {
         Ok(found) => Some(found),
         Err(error) => {
-            remarks.push(format!("the revision and the members of this node's own data are not known: {error}"));
+            remarks.push(format!("the revision and the members in this master's current data cannot be read: {error}"));
             None
         }
     }

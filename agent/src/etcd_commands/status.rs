@@ -22,7 +22,7 @@ use super::output::{OutputFormat, print_report};
 /// Flags of both.
 #[derive(Debug, clap::Args)]
 pub struct EtcdStatusArguments {
-    /// Form of the output.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t)]
     output: OutputFormat,
     #[command(flatten)]
@@ -144,7 +144,9 @@ fn summary(etcd: Option<&EtcdReport>, was_asked: bool) -> String {
     match etcd {
         None if was_asked => "# etcd does not answer here".to_owned(),
         None => "# etcd was not asked: `incomplete` says why".to_owned(),
-        Some(etcd) if !etcd.has_leader => "# etcd runs here and has no leader: most of its members are away".to_owned(),
+        Some(etcd) if !etcd.has_leader => {
+            "# etcd runs here and has no leader: a majority of its members is unreachable".to_owned()
+        }
         Some(etcd) if !etcd.alarms.is_empty() => format!(
             "# etcd is alive, but takes no writes until its alarms are cleared ({}). That needs no restore",
             etcd.alarms.join(", ")

@@ -122,7 +122,7 @@ async fn a_supervisor_that_an_upgrade_took_out_of_the_manifest_is_missed_until_i
         std::fs::write(&manifest, &as_kubeadm_writes_it).unwrap();
         for command in ["validate", "status"] {
             let (code, words) = master.enter(&["etcd", command]).await;
-            assert!(code == 4 && words.contains("`lifeboat etcd-pod install` puts it in again"), "{code}: {words}");
+            assert!(code == 4 && words.contains("`lifeboat etcd-pod install` to add it again"), "{code}: {words}");
         }
     }
 }

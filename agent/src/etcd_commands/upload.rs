@@ -40,20 +40,20 @@ const NAMESPACE: &str = "lifeboat";
 /// Where to, and for whom.
 #[derive(Debug, clap::Args)]
 pub struct BackupLocationArguments {
-    /// Put the backup into a location instead of a file: the YAML of an EtcdBackupLocation. Keys come from
-    /// `credentialsFile` beside the bucket in it (lines AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…, or what opens
-    /// another store), from its Secret in the same file, or from the environment, as the store's own tools read it; the
-    /// CA from `caBundleFile` or its ConfigMap there; a directory from `spec.directory.path`.
+    /// Put the backup into a location instead of a file: the YAML of an EtcdBackupLocation. Credentials come from
+    /// `credentialsFile` beside the bucket in it (lines AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…, or the
+    /// credentials of another kind of store), from its Secret in the same file, or from the environment, as the store's
+    /// own tools read it; the CA from `caBundleFile` or its ConfigMap there; a directory from `spec.directory.path`.
     #[arg(long, value_name = "FILE", env = LOCATION)]
     pub location: Option<PathBuf>,
-    /// Which location, where the file describes several.
+    /// Which location, if the file describes several.
     #[arg(long, value_name = "NAME", env = "LIFEBOAT_LOCATION_NAME")]
     name: Option<String>,
-    /// UID of the cluster's kube-system namespace, where it cannot be read from etcd.
+    /// UID of the cluster's kube-system namespace, if it cannot be read from etcd.
     #[arg(long, value_name = "UID", env = "LIFEBOAT_CLUSTER")]
     cluster: Option<String>,
-    /// Add this host to those whose archives these are, by owner.json in the location: for another master of the same
-    /// cluster, where no agent does that. Never for a cluster that was restored from this one's backup beside it.
+    /// Add this master to the location's owners (owner.json): for another master of the same cluster, if no agent does
+    /// that. Never use it in a second cluster that was restored from this one's backup.
     #[arg(long, requires = "location")]
     join_owners: bool,
     /// Put this master's keys and settings into the archive too, for `lifeboat rebuild`. The location must encrypt.
@@ -154,8 +154,8 @@ pub async fn upload_backup(
             if others.owner.uid == runner.cluster_uid && !others.is_replaced =>
         {
             CommandError::Refused(format!(
-                "the archives belong to other hosts of this cluster, says {}: --join-owners adds this one, where it \
-                 is another master of it",
+                "the location belongs to other masters of this cluster, according to {}: if this is a master of the \
+                 same cluster, pass --join-owners to add it",
                 others.uri
             ))
         }
@@ -218,7 +218,7 @@ async fn fetch_uid_below(client: &MemberClient, prefix: &str) -> Result<String, 
         let why = if found.is_some() {
             "is encrypted at rest"
         } else {
-            "is not there: has the API server another --etcd-prefix?"
+            "does not exist: does the API server use another --etcd-prefix?"
         };
         CommandError::Refused(format!(
             "the cluster's UID cannot be read from etcd, because {key} {why}. Pass --cluster, or set \

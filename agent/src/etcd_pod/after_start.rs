@@ -14,11 +14,14 @@ use lifeboat_restore::file::outcome::{FileRestorePhase, FileRestoreResult};
 pub enum AfterStartError {
     #[error("no restore from a file was done on this master: see `lifeboat etcd restore --status`")]
     NotRestored,
-    #[error("etcd here is of cluster {found}, and restored was {restored}: was that done on this master?")]
+    #[error(
+        "this master's etcd belongs to cluster {found}, but the restore created cluster {restored}: was the restore \
+         carried out on this master?"
+    )]
     OtherCluster { found: String, restored: String },
     #[error(
-        "etcd has raised the alarm CORRUPT since the one of the snapshot was taken back: its members hold different \
-         data, and would go on apart. Compare them first: `etcdctl endpoint hashkv --cluster`"
+        "etcd has raised the alarm CORRUPT again after the snapshot's alarm was cleared: its members hold different \
+         data, and would diverge further. Compare them first: `etcdctl endpoint hashkv --cluster`"
     )]
     RaisedSince,
     #[error(transparent)]

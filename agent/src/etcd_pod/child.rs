@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use jiff::Timestamp;
 use lifeboat_master::data_volume::command_result::CommandOutcome;
-use lifeboat_protocol::member::MemberEtcd;
+use lifeboat_protocol::member::EtcdProcessState;
 use lifeboat_restore::member::control::EtcdControl;
 use lifeboat_restore::member::placed_data::PlacedData;
 use tokio::sync::{mpsc, oneshot};
@@ -31,7 +31,7 @@ pub struct ChildHandle {
 
 impl ChildHandle {
     async fn order(&self, order: ChildCommand) -> Result<(), String> {
-        let ended = |()| "the supervisor ends".to_owned();
+        let ended = |()| "the supervisor is shutting down".to_owned();
         let (done, carried_out) = oneshot::channel();
         self.orders.send((order, done)).await.map_err(|_| ended(()))?;
         carried_out.await.map_err(|_| ended(()))
@@ -54,8 +54,8 @@ impl EtcdControl for SupervisedEtcd<'_> {
         &self.data
     }
 
-    fn etcd(&self) -> Result<MemberEtcd, String> {
-        Ok(if self.child.runs.get() { MemberEtcd::Runs } else { MemberEtcd::Stopped })
+    fn etcd(&self) -> Result<EtcdProcessState, String> {
+        Ok(if self.child.runs.get() { EtcdProcessState::Runs } else { EtcdProcessState::Stopped })
     }
 
     fn joins(&self, initial_cluster: &str) -> bool {
@@ -72,7 +72,7 @@ impl EtcdControl for SupervisedEtcd<'_> {
     }
 
     async fn start_etcd(&self) -> Result<(), String> {
-        let members = self.members.borrow().clone().ok_or("the members are not known")?;
+        let members = self.members.borrow().clone().ok_or("the list of etcd members is not known")?;
         self.child.order(ChildCommand::Start(self.settings.joining(&members))).await
     }
 

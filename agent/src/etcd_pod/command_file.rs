@@ -26,17 +26,17 @@ pub fn read_command(path: &Path) -> io::Result<CommandFileContent> {
     let Some(metadata) = none_if_missing(path.symlink_metadata())? else { return Ok(CommandFileContent::Nothing) };
     let refused = |words: &str| Ok(CommandFileContent::Refused { content: String::new(), words: words.to_owned() });
     if !metadata.is_file() {
-        return refused("it is no regular file");
+        return refused("the command file is not a regular file");
     }
     if metadata.uid() != 0 && metadata.uid() != rustix::process::geteuid().as_raw() {
-        return refused("it belongs neither to root nor to the user that etcd runs as");
+        return refused("the command file belongs neither to root nor to the user that etcd runs as");
     }
     // It may have been replaced since: links are not followed, and a pipe does not block.
     let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits();
     let file = File::options().read(true).custom_flags(i32::try_from(flags).unwrap_or(0)).open(path)?;
     let mut content = String::new();
     if file.take(LONGEST).read_to_string(&mut content).is_err() {
-        return refused("it is no text");
+        return refused("the command file is not text");
     }
     Ok(match content.trim() {
         // Whoever writes it is not done: a shell makes the file first and fills it then.

@@ -27,14 +27,14 @@ pub fn insert_supervisor(text: &str, insertion: &SupervisorInsertion) -> Result<
     let before = parse_static_pod(text).map_err(|error| format!("the manifest is not readable: {error}"))?;
     let container = before.container_running("etcd").ok_or("the manifest runs no etcd")?;
     if container.program() != Some("etcd") {
-        return Err("the manifest starts etcd through something else: put the supervisor in by hand, as `lifeboat \
+        return Err("the manifest starts etcd through another program: add the supervisor by hand, as `lifeboat \
                     etcd-pod -- etcd …`"
             .to_owned());
     }
     let first = container.words().next().map(String::as_str).unwrap_or_default().to_owned();
     let mut lines: Vec<String> = text.split_inclusive('\n').map(str::to_owned).collect();
     let at = position(&lines, |line| item(line) == Some(first.as_str()))
-        .ok_or("etcd's command is not written as one item a line; put the supervisor in by hand")?;
+        .ok_or("etcd's command is not written as a list with one item per line; add the supervisor by hand")?;
     let indent = indent_of(&lines[at]);
     let program = format!("{directory}/bin/lifeboat");
     let mut words = vec![program, "etcd-pod".to_owned()];
@@ -44,8 +44,7 @@ pub fn insert_supervisor(text: &str, insertion: &SupervisorInsertion) -> Result<
     if container.command.is_empty() {
         // Arguments alone go to the image's entry point, and Kublr's looks for restore.db itself.
         let args = at.checked_sub(1).filter(|&above| lines[above].trim() == "args:").ok_or(
-            "etcd's arguments are not the first of a list of their own; put the supervisor in by hand, as the \
-             container's command",
+            "etcd's arguments do not begin an `args:` list; add the supervisor by hand, as the container's command",
         )?;
         let key = format!("{}command:{MARK}\n", indent_of(&lines[args]));
         let ours: Vec<String> = std::iter::once(key).chain(ours).collect();
@@ -64,7 +63,7 @@ pub fn insert_supervisor(text: &str, insertion: &SupervisorInsertion) -> Result<
         let found: Vec<usize> = (0..lines.len()).filter(|&at| lines[at].trim_end().trim_start() == key).collect();
         let [at] = found[..] else {
             return Err(format!(
-                "the manifest has not exactly one {key} in block style; put the supervisor in by hand"
+                "the manifest does not have exactly one {key} in YAML block style; add the supervisor by hand"
             ));
         };
         let next = lines.get(at + 1).filter(|line| line.trim_start().starts_with("- "));
@@ -86,11 +85,12 @@ pub fn remove_supervisor(text: &str) -> Result<String, String> {
     }
     let kept = text.split_inclusive('\n').filter(|line| !line.trim_end().ends_with(MARK.trim_start()));
     let rest: String = kept.map(|line| probes::restore_probes(line, INSTEAD_OF)).collect();
-    let pod = parse_static_pod(&rest).map_err(|error| format!("what is left is no manifest: {error}"))?;
+    let pod = parse_static_pod(&rest)
+        .map_err(|error| format!("without the supervisor the manifest would be invalid: {error}"))?;
     match pod.container_running("etcd") {
         Some(container) if !container.is_supervised() => Ok(rest),
         Some(_) => Err("the supervisor was also put in by hand; take it out by hand".to_owned()),
-        None => Err("what is left runs no etcd".to_owned()),
+        None => Err("without the supervisor the manifest would not run etcd".to_owned()),
     }
 }
 

@@ -53,7 +53,7 @@ pub async fn reinitialize(settings: &SupervisorSettings, child: ChildHandle) {
     while let Err(error) = carry_out(settings, &child).await {
         let words = error.to_string();
         if words != said {
-            tracing::error!("reinitialize does not go on: {words}");
+            tracing::error!("the re-initialisation cannot continue: {words}");
             said = words;
         }
         tokio::time::sleep(TRY_AGAIN).await;

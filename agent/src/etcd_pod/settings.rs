@@ -19,14 +19,14 @@ pub struct SupervisorArguments {
     /// Root of etcd's data volume, where the control files are. Without it, the mount that holds --data-dir.
     #[arg(long, value_name = "DIR")]
     volume: Option<PathBuf>,
-    /// Directory of etcd's tools by minor version; those beside etcd are used where it has none.
+    /// Directory of etcd's tools by minor version; if it has none, those in etcd's own directory are used.
     #[arg(long, env = "LIFEBOAT_TOOLS_DIR", default_value = "/opt/lifeboat/tools")]
     tools_dir: PathBuf,
-    /// Client URL of another member, for the day on which this one has lost all it knew; may be given several times.
+    /// Client URL of another member, in case this one loses its list of members; may be given several times.
     #[arg(long = "endpoint", value_name = "URL")]
     endpoints: Vec<String>,
-    /// Let etcd begin a new cluster where its data directory is empty. Without it that is held: a master whose disk was
-    /// emptied would otherwise come up as a cluster of its own, with nothing in it.
+    /// Let etcd start a new cluster if its data directory is empty. By default etcd is not started then, because a
+    /// master whose disk was wiped would come up as a separate, empty cluster.
     #[arg(long)]
     allow_new_cluster: bool,
     /// etcd and its arguments.
@@ -91,7 +91,8 @@ pub fn resolve_directories(
         );
     }
     let place = read_place(told, volume, mounts)?;
-    let url = choose_endpoint(&told.listen_client_urls()).ok_or("etcd has no --listen-client-urls to be reached at")?;
+    let url = choose_endpoint(&told.listen_client_urls())
+        .ok_or("etcd has no --listen-client-urls, so the supervisor cannot reach it")?;
     if url.starts_with("https://") && told.get("trusted-ca-file").is_none() {
         return Err("etcd has no --trusted-ca-file".to_owned());
     }
@@ -131,7 +132,8 @@ fn choose_tls(told: &ServerArguments) -> Result<TlsFiles, String> {
         .filter_map(|(cert, key)| Some((told.get(cert)?.into(), told.get(key)?.into())));
     let is_there = |(cert, key): &(PathBuf, PathBuf)| cert.is_file() && key.is_file();
     let mut found = std::iter::once(health).chain(own).filter(is_there);
-    let (cert, key) = found.next().ok_or("no client certificate for etcd lies beside its --trusted-ca-file")?;
+    let (cert, key) =
+        found.next().ok_or("no client certificate for etcd was found in the directory of its --trusted-ca-file")?;
     Ok(TlsFiles { ca, cert, key, others: found.collect() })
 }
 

@@ -43,7 +43,7 @@ const PASSED: [(SignalKind, Signal); 6] = [
 ];
 
 pub async fn supervise(settings: SupervisorSettings) -> Result<ExitCode, String> {
-    let mut signals = SignalStreams::new().map_err(|error| format!("signals cannot be received: {error}"))?;
+    let mut signals = SignalStreams::new().map_err(|error| format!("cannot install signal handlers: {error}"))?;
     // Orphans of etcd's come here, also where the pod's containers share their processes and this one is not the first.
     let _ = set_child_subreaper(Some(getpid()));
     let mut stuck = UnremovableCommand::default();
@@ -89,8 +89,9 @@ async fn before_start(
             Ok(FileRestoreOutcome::Held) => {
                 work::refuse_beside_hold(settings, stuck);
                 Some(
-                    "a restore failed, see restore-result: etcd is not started until `lifeboat etcd restore \
-                     --abort`, or a new file with `lifeboat etcd restore`; the other masters may be restored already"
+                    "a restore failed, see restore-result. The other masters may be restored already, so etcd stays \
+                     stopped until you run `lifeboat etcd restore --abort`, or restore again with `lifeboat etcd \
+                     restore --file FILE`"
                         .to_owned(),
                 )
             }
@@ -119,9 +120,9 @@ fn why_not_to_start(settings: &SupervisorSettings, stuck: &mut UnremovableComman
         Ok(Some(_)) => None,
         Ok(None) if work::take_command(settings, stuck) || work::may_start(settings) => None,
         Ok(None) => Some(
-            "its data directory is empty, and its manifest would make that a new cluster with nothing in it: if the \
-             other masters still run, `lifeboat etcd reinitialize`; if all is lost, `lifeboat etcd restore`; for a \
-             new cluster give the supervisor --allow-new-cluster"
+            "its data directory is empty, and with this manifest etcd would start a new, empty cluster. If the other \
+             masters still run, use `lifeboat etcd reinitialize`. If all members have lost their data, use `lifeboat \
+             etcd restore`. To create a new cluster, give the supervisor --allow-new-cluster"
                 .to_owned(),
         ),
     }
@@ -145,7 +146,7 @@ async fn serve(
     signals: &mut SignalStreams,
     stuck: &mut UnremovableCommand,
 ) -> Result<Option<ExitCode>, String> {
-    let failed = |error: std::io::Error| format!("etcd cannot be waited for: {error}");
+    let failed = |error: std::io::Error| format!("cannot wait for the etcd process: {error}");
     let (orders, mut placed) = mpsc::channel(1);
     let handle = ChildHandle { runs: Rc::default(), orders };
     let mut is_rejoining = !matches!(find_run(&settings.place), Ok(None)) || work::take_command(settings, stuck);

@@ -79,9 +79,9 @@ pub fn take_command(settings: &SupervisorSettings, stuck: &mut UnremovableComman
 pub fn refuse_beside_hold(settings: &SupervisorSettings, stuck: &mut UnremovableCommand) {
     let is_under_way = !matches!(find_run(&settings.place), Ok(None));
     if !is_under_way && take_command(settings, stuck) {
-        let words =
-            "a restore failed here and holds etcd: end that first, by `lifeboat etcd restore --abort` or a new file"
-                .to_owned();
+        let words = "a restore failed on this master and keeps etcd from starting: first run `lifeboat etcd restore \
+                     --abort`, or restore again with --file"
+            .to_owned();
         refuse(settings, REINITIALIZE, words);
     }
 }
@@ -91,11 +91,12 @@ fn look_for_command(settings: &SupervisorSettings) -> CommandFileContent {
     match command_file::read_command(&settings.place.command()) {
         // What could not be taken away would be done again and again.
         Ok(CommandFileContent::Reinitialize) if !may_remove(settings) => refused(format!(
-            "etcd's user cannot write in {}, so it could not be taken away; give that directory to it",
+            "etcd's user cannot write to {}, so the command file could not be removed afterwards; make that user the \
+             owner of the directory",
             settings.place.volume.display()
         )),
         Ok(found) => found,
-        Err(error) => refused(format!("it cannot be read: {error}")),
+        Err(error) => refused(format!("the command file cannot be read: {error}")),
     }
 }
 

@@ -12,7 +12,7 @@ use lifeboat_restore::host_restores::restore_host::discover_restore_host;
 /// Flags of `restore cancel` and `restore release`.
 #[derive(Debug, clap::Args)]
 pub struct RestoreRequestArguments {
-    /// Which restore, where more than one is under way here.
+    /// Which restore, if more than one is under way on this master.
     #[arg(long, value_name = "ID")]
     restore: Option<RestoreId>,
     #[command(flatten)]
@@ -28,11 +28,15 @@ pub async fn run(
     let site = discover_restore_host(site).await?;
     let standing = only_open(&site, restore.as_ref())?;
     if name == RELEASE && !standing.holds_before_release {
-        return Err(HostRestoreError::Refused("this restore does not hold before its release".to_owned()));
+        return Err(HostRestoreError::Refused(
+            "this restore was started without holdBeforeRelease (--hold-before-release), so it needs no release"
+                .to_owned(),
+        ));
     }
     administrator::write_administrator_request(standing.directory.root(), name)?;
     let words = if name == RELEASE {
-        "this master goes on as soon as the restore is committed. Run this command on every other master too"
+        "this master starts its control plane as soon as the restore is committed. Run this command on every other \
+         master too"
     } else {
         "cancellation requested. Unless the restore is committed already, all masters put the old data back; see \
          `lifeboat restore status`"

@@ -20,11 +20,10 @@ const LOOK: Duration = Duration::from_millis(200);
 /// Flags of `restore cleanup`.
 #[derive(Debug, clap::Args)]
 pub struct CleanupArguments {
-    /// The restore whose old data is removed. Without it, only what there is is shown.
+    /// The restore whose old data is removed. Without it, the old data is only listed.
     #[arg(long, value_name = "ID")]
     restore: Option<RestoreId>,
-    /// The location of that restore is lost for good: this master no longer tries to say there how the restore ended
-    /// here.
+    /// The location of that restore is lost for good: stop trying to write this master's outcome there.
     #[arg(long, requires = "restore")]
     location_lost: bool,
     #[command(flatten)]
@@ -46,10 +45,10 @@ pub async fn run(arguments: CleanupArguments, out: &mut (dyn Write + Send)) -> R
             }
         }
         let words = if is_any {
-            "nothing was removed; pass --restore ID to remove what one restore keeps"
+            "nothing was removed; pass --restore ID to remove the old data of one restore"
         } else {
-            "no restore of all masters keeps old data here; `lifeboat etcd restore --status` names that of restores \
-             from a file"
+            "no restore of all masters has left old data on this master; for restores from a file, see `lifeboat etcd \
+             restore --status`"
         };
         writeln!(out, "{words}")?;
         return Ok(());
@@ -63,7 +62,7 @@ pub async fn run(arguments: CleanupArguments, out: &mut (dyn Write + Send)) -> R
     // The order and the journal stay: by them this restore never runs here again.
     find_old_data(&kept).iter().try_for_each(|path| crashsafe::remove_tree(path))?;
     ExecutorFiles::of(&site.node.state_dir, &id).forget()?;
-    writeln!(out, "what restore {id} kept is removed")?;
+    writeln!(out, "the data that restore {id} kept is removed")?;
     if location_lost {
         writeln!(
             out,
@@ -82,7 +81,9 @@ async fn dismiss(standing: Option<&LocalRestoreStatus>) -> Result<(), HostRestor
     let begun = Instant::now();
     while is_running(directory)? {
         if begun.elapsed() > ENDS {
-            return Err(HostRestoreError::GoesOn("its executor has not ended yet: say the same again".to_owned()));
+            return Err(HostRestoreError::GoesOn(
+                "the restore's executor has not stopped yet: repeat this command".to_owned(),
+            ));
         }
         tokio::time::sleep(LOOK).await;
     }

@@ -12,7 +12,7 @@ use lifeboat_executor::{JournalFile, SealedOrder, read_journal};
 use lifeboat_master::host::shell_words::shell_word;
 use lifeboat_master::node::NodeArguments;
 use lifeboat_protocol::manual_decision::JournalJudgement;
-use lifeboat_protocol::{Ledger, Seats};
+use lifeboat_protocol::{JournalSummary, MemberSet};
 use lifeboat_restore::host_restores::HostRestoreError;
 use lifeboat_restore::host_restores::administrator::{self, SURRENDER};
 use lifeboat_restore::host_restores::launch::is_running;
@@ -27,16 +27,17 @@ const LOOK: Duration = Duration::from_millis(200);
 #[derive(Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("what").required(true).args(["surrender", "journals", "decision"]))]
 pub struct DecideArguments {
-    /// Have this master write no decision from now on, and name its journal, to be copied to the master that decides.
+    /// Stop this master from writing a decision, and print the path of its journal, to be copied to the master that
+    /// decides.
     #[arg(long)]
     surrender: bool,
     /// The journal of another master, surrendered and copied here; once for each of them.
     #[arg(long = "journal", value_name = "NODE=FILE", value_parser = parse_journal)]
     journals: Vec<(NodeName, PathBuf)>,
-    /// A copy of decision.json, from the bucket or another master: it settles it alone.
+    /// A copy of decision.json, from the bucket or another master; no journals are needed with it.
     #[arg(long, value_name = "FILE")]
     decision: Option<PathBuf>,
-    /// Which restore, where more than one is under way here.
+    /// Which restore, if more than one is under way on this master.
     #[arg(long, value_name = "ID")]
     restore: Option<RestoreId>,
     #[command(flatten)]
@@ -72,13 +73,14 @@ pub async fn run(arguments: DecideArguments, out: &mut (dyn Write + Send)) -> Re
             match word.verdict() {
                 Some(verdict) => writeln!(
                     out,
-                    "{verdict}. This master obeys it, and writes it into the location when that is back. Repeat this \
-                     command on every other master, with the same journals"
+                    "{verdict}. This master carries out that decision, and writes it to the location once that is \
+                     reachable again. Repeat this command on every other master, with the same journals"
                 )?,
                 None => writeln!(
                     out,
-                    "both decisions may have been written: nobody can know before the location is back. The journal \
-                     is given back"
+                    "no decision can be made by hand: both a commit and a rollback may have been sent to the \
+                     location, and only the location knows which one counts. This master's executor takes over again \
+                     and waits for the location"
                 )?,
             }
             Ok(())
@@ -93,7 +95,7 @@ pub async fn run(arguments: DecideArguments, out: &mut (dyn Write + Send)) -> Re
 }
 
 fn words_of(judgement: &JournalJudgement, sealed: &SealedOrder) -> String {
-    let names = |seats: &Seats| {
+    let names = |seats: &MemberSet| {
         let members = (0..).zip(&sealed.order.members);
         members.fold(seats.to_string(), |words, (seat, member): (usize, _)| {
             words.replace(&format!("#{seat}"), member.node_name.as_str())
@@ -101,20 +103,19 @@ fn words_of(judgement: &JournalJudgement, sealed: &SealedOrder) -> String {
     };
     match judgement {
         JournalJudgement::Missing(seats) => format!(
-            "the journals of {} are missing: `lifeboat restore decide --surrender` there, copy what it names, and \
-             pass --journal NODE=FILE for each",
+            "the journals of {} are missing: run `lifeboat restore decide --surrender` there, copy the journal that \
+             it names to this master, and pass --journal NODE=FILE for each",
             names(seats)
         ),
         JournalJudgement::NotSurrendered(seats) => format!(
-            "{} may still write a decision: `lifeboat restore decide --surrender` there first, and copy the journal \
-             after that",
+            "{} may still write a decision: run `lifeboat restore decide --surrender` there first, and copy the \
+             journal after that",
             names(seats)
         ),
-        JournalJudgement::Contradiction => {
-            "one journal proves that all go forward, another that all go back: start nothing; see \
-                                     docs/restore-protocol.md, Damage"
-                .to_owned()
-        }
+        JournalJudgement::Contradiction => "one journal shows that the restore was committed, another that it was \
+                                            rolled back: do not start etcd or the API server on any master; see \
+                                            \"Damage\" in docs/restore-protocol.md"
+            .to_owned(),
         JournalJudgement::Tell(_) => String::new(),
     }
 }
@@ -133,8 +134,8 @@ async fn hand_over(
         while !ledger(&journal)?.is_some_and(|ledger| ledger.surrendered) {
             if begun.elapsed() > HANDS_OVER {
                 return Err(HostRestoreError::GoesOn(
-                    "the executor has not handed the journal over yet: it does so once it is in doubt; see `lifeboat \
-                     restore status`"
+                    "the executor has not surrendered its journal yet: it does so only once it is IN DOUBT; see \
+                     `lifeboat restore status`"
                         .to_owned(),
                 ));
             }
@@ -142,7 +143,7 @@ async fn hand_over(
         }
     } else if !ledger(&journal)?.is_some_and(|ledger| ledger.surrendered) {
         let mut file = JournalFile::open(&journal, &directory.lock())?;
-        let elapsed = Ledger::sum(file.entries()).elapsed;
+        let elapsed = JournalSummary::sum(file.entries()).elapsed;
         file.append(Record::Surrendered, elapsed)?;
     }
     writeln!(
@@ -156,6 +157,6 @@ async fn hand_over(
     Ok(())
 }
 
-fn ledger(journal: &std::path::Path) -> Result<Option<Ledger>, HostRestoreError> {
-    Ok(read_journal(journal)?.and_then(Result::ok).map(|journal| Ledger::from(&journal)))
+fn ledger(journal: &std::path::Path) -> Result<Option<JournalSummary>, HostRestoreError> {
+    Ok(read_journal(journal)?.and_then(Result::ok).map(|journal| JournalSummary::from(&journal)))
 }

@@ -55,16 +55,16 @@ pub async fn follow_restore(
         away = if is_running(&directory)? { Duration::ZERO } else { away + LOOK };
         if away > STARTS {
             return Err(HostRestoreError::Failed(format!(
-                "this master has stopped working on the restore. Its log is {}. Continue with `lifeboat restore join \
-                 --location FILE`",
+                "this master has stopped working on the restore. For its log see {}. Continue with `lifeboat restore \
+                 join --location FILE`",
                 log_of(&directory)
             )));
         }
         tokio::select! {
             () = cancel.cancelled() => {
                 return Err(HostRestoreError::GoesOn(
-                    "the restore goes on; see `lifeboat restore status`, or call it off with `lifeboat restore \
-                     cancel`".to_owned(),
+                    "the restore continues in the background; see `lifeboat restore status`, or cancel it \
+                     with `lifeboat restore cancel`".to_owned(),
                 ));
             }
             () = tokio::time::sleep(LOOK) => {}

@@ -18,19 +18,21 @@ use tokio_util::sync::CancellationToken;
 /// The guard of this master.
 #[derive(Debug, clap::Subcommand)]
 pub enum GuardCommand {
-    /// Install it where no agent does. It must be there before a master is away during a restore.
+    /// Install the guard, if no agent does. It protects this master only if it was installed before the master went
+    /// down.
     Install {
         #[command(flatten)]
         place: Box<ArchiveLocationArguments>,
         #[command(flatten)]
         node: Box<NodeArguments>,
     },
-    /// Take it away; refused while it holds this master.
+    /// Remove the guard; refused while it holds this master.
     Uninstall {
         #[command(flatten)]
         node: Box<NodeArguments>,
     },
-    /// Start what it holds, as it is: only where the other masters run this master's data again.
+    /// Start the etcd and API server that the guard holds, with their existing data. Only if the other masters are back
+    /// on the same data.
     Overrule {
         #[command(flatten)]
         node: Box<NodeArguments>,
@@ -41,10 +43,10 @@ pub enum GuardCommand {
         #[command(flatten)]
         node: Box<NodeArguments>,
     },
-    /// Guard; the unit runs it. Without systemd it is to run before the kubelet.
+    /// Run the guard; its systemd unit does this. Without systemd, start it before the kubelet.
     #[command(hide = true)]
     Run {
-        /// Look once: exit code 0 where everything may run, 4 where it is held.
+        /// Check once: exit code 0 if the control plane may run, 4 if it is held.
         #[arg(long)]
         once: bool,
         #[command(flatten)]
@@ -83,7 +85,7 @@ async fn install(
     } else {
         writeln!(
             out,
-            "this host has no systemd: have `lifeboat restore guard run` started before whatever starts etcd"
+            "this master has no systemd: arrange for `lifeboat restore guard run` to start before whatever starts etcd"
         )?;
     }
     Ok(())
@@ -103,13 +105,17 @@ async fn uninstall(node: &NodeArguments, out: &mut (dyn Write + Send)) -> Result
 async fn overrule(node: NodeArguments, out: &mut (dyn Write + Send)) -> Result<(), HostRestoreError> {
     let directory = GuardDirectory::below(&node.state_dir);
     let Some(held) = directory.held()? else {
-        return Err(HostRestoreError::Refused("the guard holds nothing here".to_owned()));
+        return Err(HostRestoreError::Refused(
+            "the guard is not holding this master, so there is nothing to overrule".to_owned(),
+        ));
     };
     let site = discover_restore_host(node).await?;
     directory.overrule(&held)?;
     let words = match return_manifests(&site, &directory)? {
-        ManifestReturn::All => "etcd and API server start with the data that lies here",
-        ManifestReturn::SetUpAnew => "this master was set up anew; nothing was put back",
+        ManifestReturn::All => "etcd and API server start with this master's existing data",
+        ManifestReturn::SetUpAnew => {
+            "this master was set up again from scratch, so the held manifests were not put back"
+        }
     };
     writeln!(out, "{words}")?;
     Ok(())

@@ -24,19 +24,19 @@ const LARGEST_CODE: u64 = 1 << 10;
 /// Flags of `restore join`.
 #[derive(Debug, clap::Args)]
 pub struct RestoreJoinArguments {
-    /// The join code that `restore start` printed. Without it, the installation's key on this host is tried, then it is
-    /// asked for.
+    /// The join code that `restore start` printed. Without it, the installation's key on this master is tried, then you
+    /// are asked for the code.
     #[arg(long, env = "LIFEBOAT_JOIN_CODE", hide_env_values = true)]
     code: Option<String>,
     #[command(flatten)]
     place: ArchiveLocationArguments,
     #[command(flatten)]
     unlock: IdentityArguments,
-    /// This master was emptied: keep nothing of what lies in etcd's directory, where it may have begun a cluster of its
-    /// own since.
+    /// This master's disk was wiped: discard what is in etcd's data directory, where etcd may have started a new
+    /// cluster since.
     #[arg(long)]
     without_data: bool,
-    /// Do not watch it to its end.
+    /// Return without waiting for the restore to finish.
     #[arg(long)]
     detach: bool,
     #[command(flatten)]

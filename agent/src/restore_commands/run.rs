@@ -20,7 +20,7 @@ use lifeboat_master::data_volume::new_data::name_old_data;
 use lifeboat_master::host::tools::EtcdMinorVersion;
 use lifeboat_master::node::{LocalMaster, NodeArguments};
 use lifeboat_process::logging::{LogArguments, start_logging};
-use lifeboat_protocol::Phase;
+use lifeboat_protocol::ProtocolPhase;
 use lifeboat_restore::data_trees::DataTrees;
 use lifeboat_restore::host_control::hold::ServiceHold;
 use lifeboat_restore::host_control::kublr::KublrRuntime;
@@ -46,7 +46,7 @@ const LOOK: Duration = Duration::from_secs(1);
 /// Flags of `restore run`.
 #[derive(Debug, clap::Args)]
 pub struct RestoreRunArguments {
-    /// The restore that is sealed here.
+    /// ID of a restore that this master has joined.
     #[arg(long, value_name = "ID")]
     restore: RestoreId,
     #[command(flatten)]
@@ -89,7 +89,7 @@ pub async fn run(arguments: RestoreRunArguments, cancel: &CancellationToken) -> 
     match ended {
         Some(ExecutorExit::Stopped) => return Ok(()),
         Some(ExecutorExit::Over(outcome)) => tracing::info!(?outcome, "over"),
-        None => tracing::warn!("dismissed before the location knew how it ended here"),
+        None => tracing::warn!("the restore was cleaned up before this master could write its outcome to the location"),
     }
     if read_local_status(&directory, &id)?.outcome == Some(Outcome::Committed) {
         name_old_data(&site.place.directory(id.as_str()))?;
@@ -115,16 +115,20 @@ pub async fn launch_here(arguments: RestoreRunArguments) -> Result<(), HostResto
 /// An etcd that was started alone must not come back by itself after a boot: meanwhile the others may have put the old
 /// data back. It is started again once it was read that nothing is decided. One that an executor runs itself ended with
 /// it.
-fn hold_after_a_boot(site: &RestoreHost, directory: &RestoreDirectory, phase: Phase) -> Result<(), HostRestoreError> {
+fn hold_after_a_boot(
+    site: &RestoreHost,
+    directory: &RestoreDirectory,
+    phase: ProtocolPhase,
+) -> Result<(), HostRestoreError> {
     let is_alone = match phase {
-        Phase::Serving | Phase::InDoubt => true,
-        Phase::Staging
-        | Phase::Gathering
-        | Phase::Stopping
-        | Phase::Exchanging
-        | Phase::Leaving
-        | Phase::Obeying(_)
-        | Phase::Over(_) => false,
+        ProtocolPhase::Serving | ProtocolPhase::InDoubt => true,
+        ProtocolPhase::Staging
+        | ProtocolPhase::Gathering
+        | ProtocolPhase::Stopping
+        | ProtocolPhase::Exchanging
+        | ProtocolPhase::Leaving
+        | ProtocolPhase::Obeying(_)
+        | ProtocolPhase::Over(_) => false,
     };
     if !is_alone || !site.has_static_pods() {
         return Ok(());
@@ -143,7 +147,8 @@ async fn machine(
     let trees = DataTrees::new(site.place.clone(), sealed.order.restore_id.as_str());
     // Without them nothing is staged, and all give up: better than an executor that never begins.
     let identities = read_identities(reach.identity().as_deref()).unwrap_or_else(|error| {
-        tracing::warn!(%error, "what opens the backup cannot be used");
+        tracing::warn!(%error, "the private key (age identity) of the backup cannot be used, so this master cannot \
+                                stage it");
         None
     });
     let supply = BackupSource {

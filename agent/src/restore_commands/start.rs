@@ -26,7 +26,7 @@ use lifeboat_restore::cluster::code::JoinCode;
 use lifeboat_restore::cluster::findings::{RequestForm, refused_safety};
 use lifeboat_restore::cluster::order::{OrderInput, first_revision};
 use lifeboat_restore::cluster::plan::{
-    HostAcknowledgements, NAMESPACE, approved, cluster_of, decide_safety, plan_restore,
+    HostAcknowledgements, NAMESPACE, approved_request, cluster_of, decide_safety, plan_restore,
 };
 use lifeboat_restore::cluster::request::request_of_host;
 use lifeboat_restore::cluster::safety::{find_refusal_of_etcd, find_refusal_of_location};
@@ -55,60 +55,62 @@ use crate::etcd_commands::{OutputFormat, parse_member};
 pub struct RestoreStartArguments {
     /// The backup: its backupId, or the name of its EtcdBackup.
     backup: Option<String>,
-    /// The newest backup in the location that somebody asked for: safety backups of restores are named by their id.
+    /// Use the newest backup in the location, not counting safety backups; name those with their ID.
     #[arg(long)]
     latest: bool,
-    /// Begin it: the code of the plan, as this command shows it without --approve. A plan that has changed has another
-    /// one.
+    /// Start the restore. Takes the approval code that this command shows without --approve; the code changes when the
+    /// plan does.
     #[arg(long, value_name = "CODE")]
     approve: Option<String>,
     #[command(flatten)]
     place: ArchiveLocationArguments,
     #[command(flatten)]
     unlock: IdentityArguments,
-    /// SHA-256 of a snapshot whose manifest no known key signed, to restore it all the same.
+    /// SHA-256 of a snapshot whose manifest.json is not signed by a known key, to restore it anyway.
     #[arg(long, value_name = "SHA256")]
     trust: Option<String>,
-    /// The backup is of this cluster or meant all the same, where the data here does not tell whose it is: the UID of
-    /// kube-system in it.
+    /// Accept the backup although this master's data does not show which cluster it belongs to. Takes the UID of
+    /// kube-system in the backup.
     #[arg(long, value_name = "UID")]
     allow_other_cluster: Option<String>,
-    /// A member of the cluster, where etcd does not serve and the backup's list is not right; once for each master.
+    /// A member of the cluster, if etcd is not serving and the backup's list is outdated; once for each master.
     #[arg(long = "member", value_name = "NAME=PEERURL", value_parser = parse_member)]
     members: Vec<MemberAddress>,
-    /// A master that is off or destroyed; where it has no guard, wipe it before it is powered on. May be given several
+    /// A master that is off or destroyed; if it has no guard, wipe it before it is powered on. May be given several
     /// times.
     #[arg(long, value_name = "NAME")]
     lost: Vec<String>,
-    /// The lost masters are a quorum. If they come back unwiped while nobody reaches them or the location, two clusters
-    /// run.
+    /// Accept that the lost masters are a quorum. If they come back with their data and reach neither the other masters
+    /// nor the location, two clusters run.
     #[arg(long, requires = "lost")]
     acknowledge_lost_quorum: bool,
-    /// Backup of the state about to be replaced. Without it: required where etcd serves here, else skipped.
+    /// Whether to take a safety backup of the current state. Default: required if etcd serves on this master, otherwise
+    /// skipped.
     #[arg(long, value_enum)]
     safety: Option<SafetyChoice>,
-    /// Wait, once all masters agree, until `lifeboat restore release` was said on each: restore your volumes then.
+    /// After the commit, keep the API down until `lifeboat restore release` was run on each master, so that you can
+    /// restore your volumes first.
     #[arg(long)]
     hold_before_release: bool,
-    /// Longest staging, seconds.
+    /// Time limit for staging the backup on all masters, in seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 3600,
         value_parser = clap::value_parser!(i64).range(60..=86_400))]
     stage_seconds: i64,
-    /// Longest time without API before the old data is put back, seconds.
+    /// Longest time without API before the old data is put back, in seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 900,
         value_parser = clap::value_parser!(i64).range(60..=86_400))]
     outage_seconds: i64,
     /// Every API server of this cluster uses the etcd of its own master only. Then etcd starts once instead of twice.
     #[arg(long)]
     loopback_api_servers: bool,
-    /// This master was emptied: keep nothing of what lies in etcd's directory, where it may have begun a cluster of its
-    /// own since. The members are those of the backup's cluster, or those named.
+    /// This master's disk was wiped: discard what is in etcd's data directory, where etcd may have started a new
+    /// cluster since. The members are those of the backup's cluster, or those given with --member.
     #[arg(long)]
     without_data: bool,
-    /// Do not watch it to its end.
+    /// Return without waiting for the restore to finish.
     #[arg(long, requires = "approve")]
     detach: bool,
-    /// Form of the plan.
+    /// Output format of the plan.
     #[arg(short, long, value_enum, default_value_t)]
     output: OutputFormat,
     #[command(flatten)]
@@ -136,8 +138,8 @@ impl SafetyChoice {
     }
 }
 
-const AFTERWARDS: &str = "\nNow restart the kubelets of the workers, and restore persistent volumes from their own \
-                          backups: they are as they were.";
+const AFTERWARDS: &str = "\nNow restart the kubelets of the workers. Persistent volumes were not restored: restore \
+                          them from their own backups.";
 
 pub async fn run(
     arguments: RestoreStartArguments,
@@ -180,7 +182,8 @@ pub async fn run(
     }
     plan.blockers.extend(find_answering(&plan.lost).await.iter().map(Finding::line));
     plan.bump_to = plan.backup.as_ref().map(|backup| first_revision(survey.highest, backup));
-    let restore = approved(&site.name, next_free_attempt(&site, &found.manifest.snapshot.sha256)?, &request, &plan);
+    let restore =
+        approved_request(&site.name, next_free_attempt(&site, &found.manifest.snapshot.sha256)?, &request, &plan);
     let Some(read) = &arguments.approve else {
         return show_plan(&plan, &restore.spec.approval, arguments.output, out);
     };
@@ -197,7 +200,7 @@ pub async fn run(
         token: &hex::encode(rand::random::<[u8; 16]>()),
         now: survey.facts.now,
     };
-    let again = |attempt| approved(&site.name, attempt, &request, &plan);
+    let again = |attempt| approved_request(&site.name, attempt, &request, &plan);
     let started = publish_order(&site, &shelf.store, &keyring, &input, restore, again).await?;
     begin((&arguments, identity), &site, started, &shelf, out, cancel).await
 }
@@ -216,22 +219,24 @@ async fn begin(
     let location = arguments.place.described()?;
     // What agents join by themselves they join without a private key.
     let (key_file, agents) = match arguments.unlock.path() {
-        Some(_) => (" --identity KEYFILE", " The backup is encrypted: type it also where an agent runs."),
+        Some(_) => {
+            (" --identity KEYFILE", " The backup is encrypted, so run the command also on masters that have an agent.")
+        }
         None => ("", ""),
     };
     let without_data = if arguments.without_data { " --without-data" } else { "" };
     let sealed = seal_here(site, (&shelf.store, &shelf.cluster), Some(code)).await?;
     if sealed != *restore_id {
         return Err(HostRestoreError::Failed(
-            "another restore took the slot: see `lifeboat restore status`".to_owned(),
+            "another restore started first: see `lifeboat restore status`".to_owned(),
         ));
     }
     writeln!(
         out,
-        "restore {restore_id} is ordered. On every other master, within {} s:\n\n  lifeboat restore join --location \
-         FILE{key_file}{without_data} --code {}\n\n\
-         Keep the code secret: until the restore is over, it is worth a root password. Nothing is stopped before \
-         every master has the restored data on its disk.{agents}",
+        "restore {restore_id} is ordered. Run on every other master, within {} s:\n\n  lifeboat restore join \
+         --location FILE{key_file}{without_data} --code {}\n\nKeep the code secret: until the restore is over, it is \
+         as powerful as a root password. Nothing is stopped before every master has the restored data on its \
+         disk.{agents}",
         arguments.stage_seconds, *shown
     )?;
     out.flush()?;
@@ -290,8 +295,8 @@ async fn find_answering(lost: &[PlannedMember]) -> Vec<Finding> {
     let answering = futures::future::join_all(asked).await.into_iter().filter(|(_, is_listening)| *is_listening);
     let words = answering.map(|(PlannedMember { name, peer_url, .. }, _)| {
         format!(
-            "{name} is said to be lost, and its etcd answers at {peer_url}: omit --lost {name}, or power that \
-             machine off and wipe it"
+            "{name} is named as lost, but its etcd answers at {peer_url}: omit --lost {name}, or power that master \
+             off and wipe it"
         )
     });
     words.map(|words| Finding::new(FindingKind::LostMasterAnswers, words)).collect()

@@ -15,7 +15,7 @@ use crate::etcd_commands::{OutputFormat, print_report};
 /// Flags of `restore status`.
 #[derive(Debug, clap::Args)]
 pub struct RestoreStatusArguments {
-    /// Form of the output.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t)]
     output: OutputFormat,
     #[command(flatten)]
@@ -65,15 +65,18 @@ pub async fn run(arguments: RestoreStatusArguments, out: &mut (dyn Write + Send)
         }
         match (outcome.is_none(), owes, is_running) {
             (true, _, false) => words.push_str(
-                "  NO EXECUTOR RUNS: start it with `lifeboat restore join --location FILE`, and --identity KEYFILE \
-                 where the backup is encrypted\n",
+                "  NO EXECUTOR RUNS: start it with `lifeboat restore join --location FILE`; add --identity KEYFILE if \
+                 the backup is encrypted\n",
             ),
             (false, true, false) => words.push_str(
-                "  NO EXECUTOR RUNS to tell the others that it ended here: start it again with `lifeboat restore join \
-                 --location FILE`\n",
+                "  NO EXECUTOR RUNS to tell the other masters that the restore ended here: start it again with \
+                 `lifeboat restore join --location FILE`\n",
             ),
             (false, true, true) => {
-                words.push_str("  the others do not know of it yet: the location has not taken it\n");
+                words.push_str(
+                    "  the other masters do not know this outcome yet: it could not be written to the location so \
+                     far\n",
+                );
             }
             (true, _, true) | (false, false, _) => {}
         }

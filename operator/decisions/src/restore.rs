@@ -52,7 +52,6 @@ pub struct ObservedRestore<'o> {
     pub backups: Vec<&'o EtcdBackup>,
     /// Every location, by name.
     pub locations: BTreeMap<String, EtcdBackupLocation>,
-    /// Every member.
     pub members: Vec<TrackedAgent>,
     /// Every other restore.
     pub others: Vec<EtcdRestore>,
@@ -72,7 +71,6 @@ pub struct ObservedRestore<'o> {
 pub struct RestoreDecision {
     /// The operator's part of the status.
     pub status: EtcdRestoreStatus,
-    /// What to tell.
     pub events: Vec<EventDraft>,
     /// What to do, once the status is written, with the pods that restart kubelets.
     pub pods: KubeletPodChanges,
@@ -119,7 +117,7 @@ impl RestoreTarget<'_> {
 /// Something that a later version can do: not `Failed`, so that it finds it as it was asked for, to be planned and
 /// approved.
 fn refuse(restore: &EtcdRestore, now: Timestamp) -> RestoreDecision {
-    let words = "this version of Lifeboat does not know what is asked for: upgrade the operator";
+    let words = "this version of Lifeboat does not support what the EtcdRestore asks for: upgrade the operator";
     let generation = restore.metadata.generation.unwrap_or(0);
     let before = restore.status.clone().unwrap_or_default();
     let outcome = ReadyState::failed(Reason::NotSupported, words);
@@ -140,9 +138,7 @@ fn refuse(restore: &EtcdRestore, now: Timestamp) -> RestoreDecision {
 enum ConditionsUpdate {
     /// As it is shown already.
     Kept,
-    /// Like this.
     Shown {
-        /// Every condition.
         shown: Vec<ConditionDraft>,
         /// When to look again if nothing happens.
         look_again: Option<Duration>,

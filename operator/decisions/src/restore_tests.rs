@@ -385,7 +385,7 @@ fn a_restore_is_planned_approved_ordered_and_told_of() {
     let status = world.status();
     assert_eq!((status.step.as_deref(), status.nodes_ready.as_deref()), (Some("1/10 Stage"), Some("2/3")));
     assert_eq!(status.plan.unwrap().bump_to, Some(1_000_004_456));
-    assert_shown(&world.object(), ExpectedReady::Unknown("Running"), "not further yet: m2");
+    assert_shown(&world.object(), ExpectedReady::Unknown("Running"), "waiting for: m2");
     let outside = json!({"nodeName": "m3", "message": "a restore from a file waits on this master"});
     world.restore.status.as_mut().unwrap().nodes.push(serde_json::from_value(outside).unwrap());
     assert!(world.step(3_031).is_empty());
@@ -435,7 +435,7 @@ fn workers_are_counted_until_all_write_their_leases_again() {
     assert_shown(
         &world.object(),
         ExpectedReady::Current("Restored"),
-        "1 of 3 workers write their leases again; not heard of: w2, w3",
+        "1 of 3 workers renew their leases again; no lease renewed by: w2, w3",
     );
     assert_shown(&world.object(), ExpectedReady::Current("Restored"), "systemctl restart kubelet");
     world.leases = None;
@@ -526,7 +526,7 @@ fn restarting(may_restart_workers: bool) -> RestoreScenario {
 fn kubelets_of_workers_are_restarted_one_after_another() {
     let (mut world, mut yard) = (restarting(true), SimulatedWorkers::new());
     assert_eq!(yard.play(&mut world, 1_010..1_015), ["RestoreSucceeded"]);
-    assert_shown(&world.object(), ExpectedReady::Current("Restored"), "status.workers.restarts says how far that is");
+    assert_shown(&world.object(), ExpectedReady::Current("Restored"), "status.workers.restarts shows the progress");
     assert_eq!(world.decide(1_015).requeue_after, Some(Duration::from_secs(5)));
     assert_eq!(yard.play(&mut world, 1_015..1_100), ["RestoreStep"]);
     assert_eq!(yard.restarted, SimulatedWorkers::NODES.map(NodeName::from));
@@ -861,7 +861,7 @@ fn the_backup_is_found_as_it_is_named() {
     let mut unfinished = world(json!({}));
     unfinished.backups = vec![backup(json!({}))];
     unfinished.step(0);
-    assert_shown(&unfinished.object(), ExpectedReady::Unknown("Pending"), "waits for backup b");
+    assert_shown(&unfinished.object(), ExpectedReady::Unknown("Pending"), "waiting for backup b");
     unfinished.backups = all.to_vec();
     unfinished.step(100);
     assert_shown(&unfinished.object(), ExpectedReady::Unknown("Planning"), "");
@@ -1019,8 +1019,10 @@ fn each_finding_of_the_operator_is_told_by_its_kind() {
             world.members[2] = master("m3", json!({"restoreObstacle": "it is a mount point"}));
         }),
         ("UnknownMember", "member m3 (https://10.0.0.3:2380)", |world| drop(world.members.pop())),
-        ("LostMasterAnswers", "m3 is called lost", |world| world.set(json!({"spec": {"cluster": {"lost": ["m3"]}}}))),
-        ("UnknownMember", "m9, called lost, has no member", |world| {
+        ("LostMasterAnswers", "m3 is listed in spec.cluster.lost", |world| {
+            world.set(json!({"spec": {"cluster": {"lost": ["m3"]}}}))
+        }),
+        ("UnknownMember", "m9 is named as lost, but has no member", |world| {
             world.set(json!({"spec": {"cluster": {"lost": ["m9"]}}}));
         }),
         ("LostQuorum", "2 of 3 members", |world| {
@@ -1028,16 +1030,16 @@ fn each_finding_of_the_operator_is_told_by_its_kind() {
             world.members.truncate(2);
             world.members.remove(0);
         }),
-        ("VersionMismatch", "different lines of etcd (3.5, 3.6)", |world| {
+        ("VersionMismatch", "different minor versions of etcd (3.5, 3.6)", |world| {
             world.members[2] = master("m3", json!({"version": "3.5.16", "toolVersions": {"3.5": "3.5.16"}}));
         }),
-        ("VersionMismatch", "no etcdutl of that line", |world| {
+        ("VersionMismatch", "no etcdutl of that minor version", |world| {
             world.members[2] = master("m3", json!({"toolVersions": {"3.6": null, "3.5": "3.5.16"}}));
         }),
         ("VersionMismatch", "version of etcd on m3 is not known", |world| {
             world.members[2] = master("m3", json!({"version": null}));
         }),
-        ("NoRoom", "m3: 2611Mi of room are needed", |world| {
+        ("NoRoom", "m3: etcd's data volume needs 2611Mi", |world| {
             world.members[2] = master("m3", json!({"freeBytes": {"dataDir": 2_000_000_000}}));
         }),
         ("CannotCoordinate", "is ReadOnly", |world| {
@@ -1049,9 +1051,13 @@ fn each_finding_of_the_operator_is_told_by_its_kind() {
         ("CannotCoordinate", "cannot be written", |world| {
             world.locations = vec![bucket(json!({"status": {"conditions": []}}))];
         }),
-        ("CannotCoordinate", "location marks, for order and marks, does not exist", |world| {
-            world.set(json!({"spec": {"cluster": {"coordinationRef": {"name": "marks"}}}}));
-        }),
+        (
+            "CannotCoordinate",
+            "location marks, through which the masters coordinate the restore, does not exist",
+            |world| {
+                world.set(json!({"spec": {"cluster": {"coordinationRef": {"name": "marks"}}}}));
+            },
+        ),
         ("NeedsApi", "m3: no mount on the host", |world| {
             let unreachable =
                 json!([{"name": "bucket", "message": "no mount on the host"}, {"name": "other", "message": "-"}]);
@@ -1127,7 +1133,7 @@ fn what_the_agent_found_blocks_or_warns_as_its_kind_does() {
     assert_shown(
         &warned.object(),
         ExpectedReady::Unknown("AwaitingApproval"),
-        "Mind the warnings: NoSafetyBackup, OldBackup, Volumes",
+        "Note the warnings: NoSafetyBackup, OldBackup, Volumes",
     );
 }
 
@@ -1211,7 +1217,7 @@ fn a_plan_whose_versions_or_warnings_change_is_another_one() {
         world.members[0] = master("m1", json!({"version": version, "isLeader": true}));
         assert!(world.step(second).is_empty());
         assert_eq!(world.assigned().1, 2);
-        assert_shown(&world.object(), ExpectedReady::Unknown("Planning"), "has changed");
+        assert_shown(&world.object(), ExpectedReady::Unknown("Planning"), "is out of date");
         assert_eq!(world.object()["status"]["plan"], shown["status"]["plan"]);
         world.set(json!({"spec": {"approval": first}}));
         world.step(second + 10);

@@ -11,8 +11,8 @@ use std::time::Duration;
 use lifeboat_crds::journal::{Record, StoppedProgram};
 use lifeboat_crds::mark::{Outcome, Reason, Verdict, decision_key, outcome_key};
 use lifeboat_crds::order::OrderedMember;
-use lifeboat_protocol::Phase;
-use lifeboat_protocol::next::{Effect, EtcdClients};
+use lifeboat_protocol::ProtocolPhase;
+use lifeboat_protocol::next_step::{Effect, EtcdClients};
 use lifeboat_protocol::observed::{AdministratorRequests, ControlPlane, EtcdState};
 use lifeboat_storage::{DirectoryStore, Fault, ObjectKey, ObjectStore, Operation, StoreError};
 
@@ -35,7 +35,7 @@ async fn a_restore_without_faults_is_committed_and_says_so_in_the_bucket() {
         let outcome: serde_json::Value = serde_json::from_slice(&bytes).unwrap();
         assert_eq!(outcome["payload"]["outcome"], "Committed");
         assert_eq!(outcome["payload"]["revision"], world::BUMP_TO);
-        assert_eq!(phase_on(&world.lifeboat(index), &id), Phase::Over(Outcome::Committed));
+        assert_eq!(phase_on(&world.lifeboat(index), &id), ProtocolPhase::Over(Outcome::Committed));
     }
 }
 
@@ -98,7 +98,7 @@ async fn a_deadline_says_what_was_waited_for() {
     for ended in futures::future::join_all(ends).await {
         assert_eq!(ended.unwrap(), Outcome::RolledBack);
     }
-    let why = "gives up: waits until members m2 have staged the backup".to_owned();
+    let why = "gives up: waiting for m2 to stage the backup".to_owned();
     assert!(world.masters()[0].told.contains(&why), "{}", world.story());
 }
 
@@ -146,7 +146,7 @@ async fn a_master_that_is_called_lost_and_is_there_calls_it_off_before_anything_
     });
     assert_eq!(world.check(&world.run_all(&id).await), Outcome::RolledBack);
     assert_eq!(decision(&world, &id).await["payload"]["reason"], "LostMemberAnswers");
-    let stopped = world.masters().iter().any(|master| master.told.iter().any(|words| words.contains("stops etcd")));
+    let stopped = world.masters().iter().any(|master| master.told.iter().any(|words| words.contains("stopping etcd")));
     assert!(!stopped, "{}", world.story());
 }
 

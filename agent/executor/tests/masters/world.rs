@@ -16,11 +16,11 @@ use lifeboat_executor::{
     AdministratorChannel, ExecutorExit, ExecutorNotice, HostControl, HostControlError, KnownRestoreKeys, NodeData,
     OrderDraft, RestoreExecutor, SealOutcome, seal_newest, start_restore,
 };
-use lifeboat_protocol::next::{DataSide, Effect, ExchangedTree};
+use lifeboat_protocol::next_step::{DataSide, Effect, ExchangedTree};
 use lifeboat_protocol::observed::{
     AdministratorRequests, ControlPlane, DatabaseLocks, EtcdState, HostState, PlacedTree, PlacedTrees, StagingState,
 };
-use lifeboat_protocol::{Ledger, Phase};
+use lifeboat_protocol::{JournalSummary, ProtocolPhase};
 use lifeboat_storage::{FaultyStore, MemoryStore, ObjectStore};
 use tempfile::TempDir;
 use tokio::sync::Notify;
@@ -416,7 +416,7 @@ impl SimulatedHostControl {
 
 #[async_trait]
 impl HostControl for SimulatedHostControl {
-    async fn look(&mut self, _: &Ledger) -> Result<HostState, HostControlError> {
+    async fn look(&mut self, _: &JournalSummary) -> Result<HostState, HostControlError> {
         self.world.moment(self.index).await;
         let masters = self.world.masters();
         let serving = masters
@@ -432,7 +432,7 @@ impl HostControl for SimulatedHostControl {
     async fn carry(
         &mut self,
         effect: Effect,
-        _journal: &Ledger,
+        _journal: &JournalSummary,
         stop: &CancellationToken,
     ) -> Result<(), HostControlError> {
         self.world.moment(self.index).await;
@@ -481,11 +481,11 @@ impl AdministratorChannel for SimulatedHostControl {
 }
 
 /// The phase that a journal on a disk tells.
-pub fn phase_on(lifeboat: &Path, id: &RestoreId) -> Phase {
+pub fn phase_on(lifeboat: &Path, id: &RestoreId) -> ProtocolPhase {
     let path = lifeboat.join(id.as_str()).join("journal");
     let journal = lifeboat_executor::read_journal(&path).unwrap().unwrap().unwrap();
     let lifeboat_crds::journal::Journal::Entries { entries, good: _ } = journal else { panic!("another version") };
-    Ledger::sum(&entries).phase()
+    JournalSummary::sum(&entries).phase()
 }
 
 /// Whether a record was told.

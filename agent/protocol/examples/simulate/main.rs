@@ -22,7 +22,7 @@ fn main() -> ExitCode {
             return ExitCode::from(2);
         }
     };
-    match play::play(&text) {
+    match play::play_scenario(&text) {
         Ok(told) => {
             println!("{told}");
             ExitCode::SUCCESS

@@ -76,7 +76,7 @@ struct ScenarioPlayer {
 }
 
 /// Plays a scenario; the time line, or why it went otherwise than the file says.
-pub fn play(text: &str) -> Result<String, String> {
+pub fn play_scenario(text: &str) -> Result<String, String> {
     let scenario: Scenario = serde_norway::from_str(text).map_err(|error| error.to_string())?;
     let setting = ModelSetting::new(scenario.members.clamp(1, NODES));
     let mut setting = ModelSetting { differs: scenario.differs, separate_wal: scenario.separate_wal, ..setting };

@@ -1,19 +1,19 @@
 //! Whether the others can spare a member: arithmetic. Pure.
 
-use super::next::QuorumRefusal;
-use super::seen::{ClusterSeen, MemberSeen, OwnEntry, PeerHealth};
+use super::next_step::QuorumRefusal;
+use super::observed::{ObservedMemberRun, ObservedPeers, OwnMembership, PeerHealth};
 
-pub(crate) fn may_spare(seen: &MemberSeen<'_>) -> Result<OwnEntry, QuorumRefusal> {
+pub(crate) fn may_spare(seen: &ObservedMemberRun<'_>) -> Result<OwnMembership, QuorumRefusal> {
     if seen.cancel {
         return Err(QuorumRefusal::Cancelled);
     }
     match seen.cluster {
-        ClusterSeen::Silent => Err(QuorumRefusal::Silent),
-        ClusterSeen::Answers { agree: false, own: _, others: _ } => Err(QuorumRefusal::Disagree),
-        ClusterSeen::Answers { agree: true, own, others } => {
+        ObservedPeers::Silent => Err(QuorumRefusal::Silent),
+        ObservedPeers::Answers { agree: false, own: _, others: _ } => Err(QuorumRefusal::Disagree),
+        ObservedPeers::Answers { agree: true, own, others } => {
             let counts_itself = match own {
-                OwnEntry::Absent => false,
-                OwnEntry::Listed { id: _, learner, leads: _ } => !learner,
+                OwnMembership::Absent => false,
+                OwnMembership::Listed { id: _, learner, leads: _ } => !learner,
             };
             may_leave(others, counts_itself).map(|()| own)
         }

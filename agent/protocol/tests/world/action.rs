@@ -1,7 +1,7 @@
 //! What can happen: by itself, by humans, by fault.
 
 use lifeboat_crds::mark::{MarkStep, Verdict};
-use lifeboat_protocol::ledger::Phase;
+use lifeboat_protocol::journal_summary::ProtocolPhase;
 use lifeboat_protocol::observed::MarkFreshness;
 
 use super::broken::BrokenVariant;
@@ -107,7 +107,7 @@ impl RestoreModel {
         } else if !node.up {
             actions.push(WorldAction::Boot(index));
         }
-        let may_release = node.ledger.phase() == Phase::Obeying(Verdict::Commit) && !node.release;
+        let may_release = node.ledger.phase() == ProtocolPhase::Obeying(Verdict::Commit) && !node.release;
         if may_release && self.setting.terms[usize::from(index).min(self.setting.members - 1)].hold_before_release {
             actions.push(WorldAction::Release(index));
         }

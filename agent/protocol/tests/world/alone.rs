@@ -1,6 +1,6 @@
 //! What a node must do for its own safety while the store does not answer.
 
-use lifeboat_protocol::ledger::Phase;
+use lifeboat_protocol::journal_summary::ProtocolPhase;
 use lifeboat_protocol::observed::{ControlPlane, DatabaseLocks, HostState};
 
 use super::action::WorldAction;
@@ -24,7 +24,7 @@ impl RestoreModel {
         (0..self.setting.members).all(|index| {
             let is_left = |world: &ModelWorld| {
                 let node = &world.nodes[index];
-                node.is_awake() && node.ledger.phase() == Phase::InDoubt && !is_safe(node)
+                node.is_awake() && node.ledger.phase() == ProtocolPhase::InDoubt && !is_safe(node)
             };
             if world.reaches_store(index) || world.nodes[index].stray_holds || !is_left(world) {
                 return true;

@@ -2,7 +2,7 @@
 
 use lifeboat_crds::mark::{MarkStep, Verdict};
 use lifeboat_protocol::NextStep;
-use lifeboat_protocol::ledger::{Ledger, Phase};
+use lifeboat_protocol::journal_summary::{JournalSummary, ProtocolPhase};
 use lifeboat_protocol::observed::{ControlPlane, EtcdState, MarkFreshness};
 
 use super::action::WorldAction;
@@ -37,7 +37,7 @@ impl RestoreModel {
                 is_new && reaches(world, node) && self.seal_slot(world, node.into(), false)
             }
             WorldAction::Reapply(node) => {
-                let is_over = matches!(world.nodes[usize::from(node)].ledger.phase(), Phase::Over(_));
+                let is_over = matches!(world.nodes[usize::from(node)].ledger.phase(), ProtocolPhase::Over(_));
                 let forgets = self.is(BrokenVariant::RunsAgain);
                 is_over
                     && reaches(world, node)
@@ -187,7 +187,7 @@ impl RestoreModel {
             let node = &mut world.nodes[index];
             node.host.held = false;
             if self.is(BrokenVariant::JournalOnRootDisk) {
-                node.ledger = Ledger::default();
+                node.ledger = JournalSummary::default();
                 node.sealed = None;
             }
         }

@@ -8,8 +8,8 @@ use super::model::RestoreModel;
 use super::setting::NODES;
 use lifeboat_crds::journal::Record;
 use lifeboat_crds::mark::Reason;
-use lifeboat_protocol::ledger::{Ledger, Phase};
-use lifeboat_protocol::next::{Effect, EtcdClients, WaitReason};
+use lifeboat_protocol::journal_summary::{JournalSummary, ProtocolPhase};
+use lifeboat_protocol::next_step::{Effect, EtcdClients, WaitReason};
 use lifeboat_protocol::observed::{ControlPlane, HostState, MemberMarks};
 use lifeboat_protocol::{NextStep, Observed, StepDecision, decide, is_time_due};
 
@@ -57,10 +57,10 @@ pub enum BrokenVariant {
 
 impl RestoreModel {
     /// What the node decides, bent where a broken variant says so; and the ledger it was decided by.
-    pub fn look(&self, world: &ModelWorld, index: usize, late: bool) -> (StepDecision, Ledger) {
+    pub fn look(&self, world: &ModelWorld, index: usize, late: bool) -> (StepDecision, JournalSummary) {
         let ledger = self.bend_ledger(world, index);
         let marks = self.bend_marks(world, index);
-        let decide_by = |ledger: &Ledger| {
+        let decide_by = |ledger: &JournalSummary| {
             let seen = world.observe(&self.setting, index, ledger, &marks, late);
             decide(&Observed { host: self.bend_host(ledger, seen.host), ..seen })
         };
@@ -75,14 +75,16 @@ impl RestoreModel {
             (Some(BrokenVariant::WaitsForTheRotten), NextStep::Record(Record::GivenBack)) => {
                 decision.next = NextStep::Carry(Effect::StartAll);
             }
-            (Some(BrokenVariant::LeavesInDoubt), NextStep::Wait(_)) if late && ledger.phase() == Phase::InDoubt => {
+            (Some(BrokenVariant::LeavesInDoubt), NextStep::Wait(_))
+                if late && ledger.phase() == ProtocolPhase::InDoubt =>
+            {
                 decision.next = NextStep::Record(Record::Left { reason: Reason::DeadlineExceeded });
             }
             (
                 Some(BrokenVariant::ObeysBeforeJournal),
                 NextStep::Record(record @ Record::Learned { verdict: _, from: _ }),
             ) => {
-                let virtual_ledger = Ledger { obeys: true, ..ledger.with(record, Duration::ZERO) };
+                let virtual_ledger = JournalSummary { obeys: true, ..ledger.with(record, Duration::ZERO) };
                 return (decide_by(&virtual_ledger), virtual_ledger);
             }
             (Some(BrokenVariant::AttemptNotJournaled), NextStep::Record(Record::Attempted { verdict, reason })) => {
@@ -101,7 +103,7 @@ impl RestoreModel {
         (decision, ledger)
     }
 
-    fn bend_ledger(&self, world: &ModelWorld, index: usize) -> Ledger {
+    fn bend_ledger(&self, world: &ModelWorld, index: usize) -> JournalSummary {
         let node = &world.nodes[index];
         let mut ledger = node.ledger;
         match self.broken {
@@ -114,9 +116,9 @@ impl RestoreModel {
         ledger
     }
 
-    fn bend_host(&self, ledger: &Ledger, host: HostState) -> HostState {
+    fn bend_host(&self, ledger: &JournalSummary, host: HostState) -> HostState {
         let runs = host.control_plane != ControlPlane::None;
-        let obeys = matches!(ledger.phase(), Phase::Leaving | Phase::Obeying(_));
+        let obeys = matches!(ledger.phase(), ProtocolPhase::Leaving | ProtocolPhase::Obeying(_));
         let quiet = HostState {
             strangers: false,
             locks: lifeboat_protocol::observed::DatabaseLocks { old: true, new: true },
@@ -127,7 +129,7 @@ impl RestoreModel {
                 HostState { control_plane: ControlPlane::All, held: false, ..host }
             }
             Some(BrokenVariant::StartsUnquiet) if obeys => quiet,
-            Some(BrokenVariant::ProposesFirst) if ledger.phase() == Phase::InDoubt => {
+            Some(BrokenVariant::ProposesFirst) if ledger.phase() == ProtocolPhase::InDoubt => {
                 HostState { control_plane: ControlPlane::None, held: true, ..quiet }
             }
             _ => host,

@@ -1,7 +1,7 @@
 //! What counts as a breach, and what as a good end.
 
 use lifeboat_crds::mark::{Outcome, Verdict};
-use lifeboat_protocol::next::DataSide;
+use lifeboat_protocol::next_step::DataSide;
 use lifeboat_protocol::observed::{ControlPlane, EtcdState};
 
 use super::breach::Breach;
@@ -78,7 +78,7 @@ impl ModelWorld {
         }
     }
 
-    /// Seats 1 and 2 differ in nothing but their number; of two worlds that are the same but for it, takes one.
+    /// Members 1 and 2 differ in nothing but their number; of two worlds that are the same but for it, takes one.
     pub fn sort(&mut self) {
         let key = |index: usize| {
             let flying =

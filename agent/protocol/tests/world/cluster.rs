@@ -5,8 +5,8 @@
 use lifeboat_crds::mark::ServedFacts;
 use lifeboat_crds::order::EtcdClusterId;
 use lifeboat_protocol::KEEP_TIME_EVERY;
-use lifeboat_protocol::ledger::Ledger;
-use lifeboat_protocol::next::DataSide;
+use lifeboat_protocol::journal_summary::JournalSummary;
+use lifeboat_protocol::next_step::DataSide;
 use lifeboat_protocol::observed::{
     AdministratorRequests, ControlPlane, EtcdState, HostState, MemberMarks, Observed, PlacedTree,
 };
@@ -102,7 +102,7 @@ impl ModelWorld {
         &self,
         setting: &'a ModelSetting,
         index: usize,
-        ledger: &'a Ledger,
+        ledger: &'a JournalSummary,
         marks: &'a [MemberMarks],
         late: bool,
     ) -> Observed<'a> {

@@ -6,9 +6,11 @@ use super::fault::ModelFault;
 use super::node::ModelNode;
 use super::setting::{INODES, ModelSetting, NEW_CLUSTER, OLD_CLUSTER};
 use lifeboat_crds::mark::{Outcome, Verdict};
-use lifeboat_protocol::guard::{self, BootVerdict, GuardSeen, GuardVerdict, JournalSeen, OrderFacts, OrdersSeen};
-use lifeboat_protocol::ledger::{Ledger, Phase};
-use lifeboat_protocol::next::{DataSide, Effect, EtcdClients, ExchangedTree};
+use lifeboat_protocol::guard::{
+    self, BootVerdict, GuardVerdict, LocalJournalState, ObservedGuardState, ObservedOrders, OrderSummary,
+};
+use lifeboat_protocol::journal_summary::{JournalSummary, ProtocolPhase};
+use lifeboat_protocol::next_step::{DataSide, Effect, EtcdClients, ExchangedTree};
 use lifeboat_protocol::observed::{
     ControlPlane, DatabaseLocks, EtcdState, MemberMarks, PlacedTree, PlacedTrees, StagingState,
 };
@@ -231,7 +233,7 @@ impl ModelWorld {
         host.staging = StagingState::Absent;
         host.inodes = None;
         host.placed = PlacedTrees { member: PlacedTree::Old, wal: host.placed.wal.map(|_| PlacedTree::Old) };
-        node.ledger = Ledger::default();
+        node.ledger = JournalSummary::default();
         node.sealed = None;
         node.new_disk = true;
     }
@@ -244,7 +246,7 @@ impl ModelWorld {
             node.host.strangers = true;
             return may && self.spend(ModelFault::Stray);
         }
-        let is_over = matches!(node.ledger.phase(), Phase::Over(_));
+        let is_over = matches!(node.ledger.phase(), ProtocolPhase::Over(_));
         let is_free = !node.host.locks.old && node.host.placed.is(DataSide::New) && !is_over;
         if !node.host.strangers || node.stray_holds || !is_free {
             return false;
@@ -260,22 +262,22 @@ impl ModelWorld {
 
     pub fn guard(&self, setting: &ModelSetting, index: usize) -> GuardVerdict {
         let own = if self.nodes[index].host.placed.is(DataSide::New) { NEW_CLUSTER } else { OLD_CLUSTER };
-        let order = OrderFacts {
+        let order = OrderSummary {
             old_cluster: OLD_CLUSTER,
             names_me_lost: true,
             decision: self.bucket.decision,
-            journal: JournalSeen::None,
+            journal: LocalJournalState::None,
         };
         let orders = [order];
         let answers = |node: &&ModelNode| node.up && node.host.etcd != EtcdState::Stopped;
         let cluster = |node: &ModelNode| if node.host.placed.is(DataSide::New) { NEW_CLUSTER } else { OLD_CLUSTER };
         let peers: Vec<_> = self.nodes[..setting.members].iter().filter(answers).map(cluster).collect();
         let orders = if self.reaches_store(index) {
-            OrdersSeen::Answers(if self.bucket.order.is_some() { &orders } else { &[] })
+            ObservedOrders::Answers(if self.bucket.order.is_some() { &orders } else { &[] })
         } else {
-            OrdersSeen::Silent(guard::STORE_PATIENCE)
+            ObservedOrders::Silent(guard::STORE_PATIENCE)
         };
-        guard::decide_guard(&GuardSeen {
+        guard::decide_guard(&ObservedGuardState {
             own_cluster: Some(own),
             begins_cluster: true,
             orders,

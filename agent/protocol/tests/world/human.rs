@@ -1,7 +1,7 @@
 //! Humans who decide by hand: each goes from node to node, collects journals, judges, and tells.
 
 use lifeboat_crds::journal::Record;
-use lifeboat_protocol::ledger::Ledger;
+use lifeboat_protocol::journal_summary::JournalSummary;
 use lifeboat_protocol::manual_decision::{self, JournalJudgement, ManualVerdict};
 
 use super::action::WorldAction;
@@ -13,7 +13,7 @@ use super::setting::NODES;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ModelAdministrator {
-    pub journals: [Option<Ledger>; NODES],
+    pub journals: [Option<JournalSummary>; NODES],
     pub word: Option<ManualVerdict>,
     pub told: [bool; NODES],
 }
@@ -23,16 +23,17 @@ fn resume() -> Option<ManualVerdict> {
     use lifeboat_crds::mark::{Reason, Verdict};
     let attempts =
         [Verdict::Commit, Verdict::Rollback].map(|verdict| Record::Attempted { verdict, reason: Reason::Cancelled });
-    let ledger = attempts.iter().fold(Ledger { surrendered: true, ..Ledger::default() }, |ledger, record| {
-        ledger.with(record, Default::default())
-    });
-    match manual_decision::judge(&[Some(ledger)]) {
+    let ledger =
+        attempts.iter().fold(JournalSummary { surrendered: true, ..JournalSummary::default() }, |ledger, record| {
+            ledger.with(record, Default::default())
+        });
+    match manual_decision::judge_journals(&[Some(ledger)]) {
         JournalJudgement::Tell(word) => Some(word),
         _ => None,
     }
 }
 
-fn proves(ledger: &Ledger) -> bool {
+fn proves(ledger: &JournalSummary) -> bool {
     ledger.learned.is_some() || ledger.left.is_some() || ledger.ended.is_some()
 }
 
@@ -104,7 +105,7 @@ impl RestoreModel {
             // "If no node knows a decision, there is none."
             journals.iter_mut().flatten().for_each(|journal| journal.attempted = Default::default());
         }
-        hand.word = match manual_decision::judge(journals) {
+        hand.word = match manual_decision::judge_journals(journals) {
             JournalJudgement::Tell(word) => Some(word),
             JournalJudgement::Missing(_) | JournalJudgement::NotSurrendered(_) | JournalJudgement::Contradiction => {
                 None

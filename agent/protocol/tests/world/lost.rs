@@ -1,7 +1,7 @@
 //! What becomes of masters that take no part: the guard, and joining again.
 
 use lifeboat_protocol::guard::{GuardVerdict, HoldReason};
-use lifeboat_protocol::next::DataSide;
+use lifeboat_protocol::next_step::DataSide;
 use lifeboat_protocol::observed::{ControlPlane, EtcdState, PlacedTree, PlacedTrees};
 
 use super::broken::BrokenVariant;

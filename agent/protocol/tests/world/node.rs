@@ -1,8 +1,8 @@
 //! One master.
 
-use lifeboat_protocol::ledger::Ledger;
+use lifeboat_protocol::journal_summary::JournalSummary;
 use lifeboat_protocol::manual_decision::ManualVerdict;
-use lifeboat_protocol::next::Effect;
+use lifeboat_protocol::next_step::Effect;
 use lifeboat_protocol::observed::{
     ControlPlane, DatabaseLocks, EtcdState, FailedEffect, HostState, PlacedTree, PlacedTrees, StagingState,
 };
@@ -13,7 +13,7 @@ pub struct ModelNode {
     /// Which of two drafts it sealed.
     pub sealed: Option<u8>,
     /// Its journal; in the data volume.
-    pub ledger: Ledger,
+    pub ledger: JournalSummary,
     pub host: HostState,
     /// The etcd that runs alone takes foreign clients.
     pub open: bool,
@@ -64,7 +64,7 @@ impl ModelNode {
         Self {
             up: takes_part,
             sealed: None,
-            ledger: Ledger::default(),
+            ledger: JournalSummary::default(),
             host: HostState {
                 control_plane: if takes_part { ControlPlane::All } else { ControlPlane::None },
                 etcd,

@@ -1,11 +1,11 @@
 //! How an order comes into the store, and who seals it: by the shipped `decide_start` and `decide_seal`.
 
 use lifeboat_crds::order::ActiveSlot;
-use lifeboat_protocol::ledger::Ledger;
-use lifeboat_protocol::observed::{DecisionSeen, MemberMarks};
+use lifeboat_protocol::journal_summary::JournalSummary;
+use lifeboat_protocol::observed::{DecisionInStore, MemberMarks};
 use lifeboat_protocol::start;
 use lifeboat_protocol::start::{
-    PlanApproval, SealSeen, SealStep, SlotSeen, SlotState, StartSeen, StartStep, StoredOrderState,
+    ObservedSeal, ObservedSlot, ObservedStart, PlanApproval, SealStep, SlotState, StartStep, StoredOrderState,
 };
 
 use super::broken::BrokenVariant;
@@ -31,10 +31,10 @@ impl RestoreModel {
         let slots: Vec<_> = world
             .bucket
             .slot
-            .map(|_| SlotSeen { number: 0, restore_id: &self.setting.order.restore_id, state: SlotState::Active })
+            .map(|_| ObservedSlot { number: 0, restore_id: &self.setting.order.restore_id, state: SlotState::Active })
             .into_iter()
             .collect();
-        let next = start::decide_start(&StartSeen {
+        let next = start::decide_start(&ObservedStart {
             id: &self.setting.order.restore_id,
             approved: &approved,
             order: match &found {
@@ -61,7 +61,7 @@ impl RestoreModel {
         let known = [self.setting.order.restore_id.clone()];
         let knows = world.nodes[index].sealed.is_some() && !forgets;
         let blind = self.is(BrokenVariant::SealsBlindly) || forgets;
-        let seal = start::decide_seal(&SealSeen {
+        let seal = start::decide_seal(&ObservedSeal {
             slot: &self.slot(draft),
             order: order.as_ref().map(|digest| (&self.setting.order, digest)),
             node: &self.setting.order.members[index].node_name,
@@ -70,7 +70,7 @@ impl RestoreModel {
             rejoins: false,
             placed_cluster: if blind { Some(OLD_CLUSTER) } else { world.placed_cluster(index) },
             peers: &[],
-            decision: if blind { DecisionSeen::Absent } else { world.decision_seen() },
+            decision: if blind { DecisionInStore::Absent } else { world.decision_seen() },
             has_marks: !blind && world.bucket.marks[index] != MemberMarks::default(),
         });
         seal == SealStep::Seal && self.seal(world, index, draft)
@@ -81,7 +81,7 @@ impl RestoreModel {
         let node = &mut world.nodes[index];
         node.bare |= std::mem::take(&mut node.new_disk);
         node.sealed = Some(draft);
-        node.ledger = Ledger { no_old_data: !has_data, ..Ledger::default() };
+        node.ledger = JournalSummary { no_old_data: !has_data, ..JournalSummary::default() };
         node.seals += 1;
         true
     }

@@ -10,7 +10,7 @@ use super::fault::ModelFault;
 use super::model::RestoreModel;
 use lifeboat_crds::journal::{DecisionSource, Record};
 use lifeboat_crds::mark::Claim;
-use lifeboat_protocol::next::Effect;
+use lifeboat_protocol::next_step::Effect;
 use lifeboat_protocol::observed::StoreView;
 use lifeboat_protocol::{NextStep, Observed, decide};
 

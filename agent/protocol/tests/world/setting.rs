@@ -2,7 +2,7 @@
 
 use lifeboat_crds::journal::Inodes;
 use lifeboat_crds::order::{EtcdClusterId, Order, OrderDigest, OrderedMember};
-use lifeboat_protocol::Terms;
+use lifeboat_protocol::OrderTerms;
 use std::time::Duration;
 
 use super::draft;
@@ -29,7 +29,7 @@ pub struct ModelSetting {
     pub rotten: bool,
     /// The order; drafts of it differ in their digest only.
     pub order: Order,
-    pub terms: Vec<Terms>,
+    pub terms: Vec<OrderTerms>,
 }
 
 pub fn digest(draft: u8) -> OrderDigest {
@@ -45,7 +45,7 @@ fn order(members: usize) -> Order {
 impl ModelSetting {
     pub fn new(members: usize) -> Self {
         let order = order(members);
-        let of = |member: &OrderedMember| Terms::of(&order, &digest(0), &member.node_name).unwrap();
+        let of = |member: &OrderedMember| OrderTerms::of(&order, &digest(0), &member.node_name).unwrap();
         let terms = order.members.iter().map(of).collect();
         Self { members, separate_wal: false, list_all: true, differs: None, bare: 0, rotten: false, order, terms }
     }

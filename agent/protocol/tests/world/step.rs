@@ -3,7 +3,7 @@
 use lifeboat_crds::journal::{DecisionSource, Record};
 use lifeboat_crds::mark::{Reason, Verdict};
 use lifeboat_protocol::NextStep;
-use lifeboat_protocol::next::{DataSide, Effect, ExchangedTree};
+use lifeboat_protocol::next_step::{DataSide, Effect, ExchangedTree};
 use lifeboat_protocol::observed::FailedEffect;
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! The store: what lies there, what a node reads of it, and what lands or is lost.
 
 use lifeboat_crds::mark::{Claim, MarkStep, Verdict};
-use lifeboat_protocol::observed::{DecisionSeen, MarkFreshness, MemberMarks, OrderSeen, StoreReading, StoreView};
+use lifeboat_protocol::observed::{DecisionInStore, MarkFreshness, MemberMarks, OrderInStore, StoreReading, StoreView};
 
 use super::cluster::ModelWorld;
 use super::setting::NODES;
@@ -50,11 +50,11 @@ impl ModelWorld {
         marks
     }
 
-    pub fn decision_seen(&self) -> DecisionSeen {
+    pub fn decision_seen(&self) -> DecisionInStore {
         match self.bucket.decision {
-            Some(verdict) => DecisionSeen::Made(verdict),
-            None if self.bucket.garbage => DecisionSeen::Forged,
-            None => DecisionSeen::Absent,
+            Some(verdict) => DecisionInStore::Made(verdict),
+            None if self.bucket.garbage => DecisionInStore::Forged,
+            None => DecisionInStore::Absent,
         }
     }
 
@@ -63,9 +63,9 @@ impl ModelWorld {
             return StoreView::Silent;
         }
         let order = match self.bucket.order {
-            None => OrderSeen::Missing,
-            order if order == self.nodes[index].sealed => OrderSeen::Sealed,
-            Some(_) => OrderSeen::Other,
+            None => OrderInStore::Missing,
+            order if order == self.nodes[index].sealed => OrderInStore::Sealed,
+            Some(_) => OrderInStore::Other,
         };
         StoreView::Answers(StoreReading { order, decision: self.decision_seen(), marks })
     }

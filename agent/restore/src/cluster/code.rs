@@ -26,7 +26,7 @@ pub struct JoinCode {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("it is no join code: copy the whole of it, from {PREFIX} on, as `lifeboat restore start` printed it")]
+#[error("this is no join code: copy all of it, starting with {PREFIX}, as `lifeboat restore start` printed it")]
 pub struct InvalidJoinCode;
 
 impl fmt::Debug for JoinCode {

@@ -50,8 +50,8 @@ pub fn plan_findings(seen: &InspectionFacts<'_>) -> Vec<Finding> {
     if manifest.cluster.uid != *cluster || !["", sha256].contains(known_sha256) {
         find(
             Kind::Untrusted,
-            "the manifest in the location is not the one that this cluster knows of: check who has write access to \
-             the location"
+            "the backup's manifest.json differs from the one that this cluster recorded: check who has write access \
+             to the location"
                 .to_owned(),
         );
     }
@@ -59,8 +59,8 @@ pub fn plan_findings(seen: &InspectionFacts<'_>) -> Vec<Finding> {
         find(
             Kind::AllowedOtherCluster,
             format!(
-                "the backup is of another cluster, {cluster}, as annotation {} allows: its nodes, secrets and \
-                 certificates come along",
+                "the backup is of another cluster, {cluster}, which annotation {} allows: that cluster's Nodes, \
+                 Secrets and certificates are restored too",
                 label::ALLOW_OTHER_CLUSTER
             ),
         );
@@ -69,28 +69,37 @@ pub fn plan_findings(seen: &InspectionFacts<'_>) -> Vec<Finding> {
         (SignatureState::Valid(_), ..) => {}
         (SignatureState::Invalid, true, RequestForm::Command) => find(
             Kind::TrustedByHand,
-            format!("the manifest was altered after it was signed; {sha256} is trusted because it was given by hand"),
+            format!(
+                "the backup's manifest.json was altered after it was signed; snapshot {sha256} is trusted because its \
+                 SHA-256 was given by hand"
+            ),
         ),
         (SignatureState::Invalid, ..) => {
-            find(Kind::Untrusted, "the manifest was altered after it was signed: use another backup".to_owned());
+            find(
+                Kind::Untrusted,
+                "the backup's manifest.json was altered after it was signed: use another backup".to_owned(),
+            );
         }
         (SignatureState::Unsigned | SignatureState::Unknown(_), true, _) => find(
             Kind::TrustedByHand,
-            format!("no key that is known here signed the manifest; {sha256} is trusted because it was given by hand"),
+            format!(
+                "the backup's manifest.json is not signed by a known key; snapshot {sha256} is trusted because its \
+                 SHA-256 was given by hand"
+            ),
         ),
         (SignatureState::Unsigned | SignatureState::Unknown(_), false, _) => {
             let ways = match form {
                 RequestForm::Object => format!(
-                    "put the public key of whoever made it on the masters, or, if you are sure of this very \
-                     snapshot, set annotation {}: {sha256}",
+                    "put the signer's public key on the masters, or, if you trust this exact snapshot, set annotation \
+                     {}: {sha256}",
                     label::TRUST
                 ),
                 RequestForm::Command => format!(
-                    "name the public key of whoever made it with --trust-keys, or, if you are sure of this very \
-                     snapshot, pass --trust {sha256}"
+                    "pass the signer's public key with --trust-keys, or, if you trust this exact snapshot, pass \
+                     --trust {sha256}"
                 ),
             };
-            find(Kind::Untrusted, format!("no key that is known here signed the manifest: {ways}"));
+            find(Kind::Untrusted, format!("the backup's manifest.json is not signed by a known key: {ways}"));
         }
     }
     if manifest.snapshot.content_hash.is_none() || manifest.snapshot.revision.is_none() {
@@ -103,7 +112,7 @@ pub fn plan_findings(seen: &InspectionFacts<'_>) -> Vec<Finding> {
                 RequestForm::Object => "in spec.cluster.decryption",
                 RequestForm::Command => "with --identity",
             };
-            find(Kind::NoIdentity, format!("the backup is encrypted: say {place} where its age identity is"));
+            find(Kind::NoIdentity, format!("the backup is encrypted: give its private key (age identity) {place}"));
         }
         (None, true, _) | (None, false, true) => {}
     }
@@ -118,7 +127,7 @@ pub fn plan_findings(seen: &InspectionFacts<'_>) -> Vec<Finding> {
         let emptied = match form {
             RequestForm::Object => "",
             RequestForm::Command => {
-                ". If this master was emptied and began a cluster of its own since, pass --without-data"
+                ". If this master's disk was wiped and its etcd has started a new cluster since, pass --without-data"
             }
         };
         find(
@@ -153,7 +162,7 @@ pub fn plan_findings(seen: &InspectionFacts<'_>) -> Vec<Finding> {
         find(
             Kind::NotCompared,
             format!(
-                "etcd {version} may refuse to hash the restored data after a write, and then the restore is rolled \
+                "etcd {version} may refuse to hash the restored data after a write, which would roll the restore \
                  back: update etcd to 3.5.10 or newer first, or restore from a file with `lifeboat etcd restore`"
             ),
         );
@@ -167,7 +176,7 @@ fn members_apart(members: &[ListedMember]) -> Vec<String> {
         members.iter().map(|member| member.name.as_str()).filter(|name| !name.is_empty()).collect();
     names.sort_unstable();
     let twice = names.windows(2).filter(|pair| pair[0] == pair[1]).map(|pair| pair[0]);
-    let twice = twice.map(|name| format!("two members are called {name}: give the etcd of one another --name"));
+    let twice = twice.map(|name| format!("two members are called {name}: start one of them with another --name"));
     let is_storable = |name: &str| !name.contains('/') && ObjectKey::parse(name).is_ok();
     let others = names.iter().filter(|name| !is_storable(name)).map(|name| {
         format!(
@@ -182,18 +191,18 @@ fn members_apart(members: &[ListedMember]) -> Vec<String> {
 /// for it.
 pub fn refused_safety(wanted: SafetyBackup, node: &str, refusal: &str, form: RequestForm) -> Option<Finding> {
     let without = match form {
-        RequestForm::Object => "make the request again with spec.cluster.safetyBackup: Skip",
+        RequestForm::Object => "create the EtcdRestore again with spec.cluster.safetyBackup: Skip",
         RequestForm::Command => "pass --safety skipped",
     };
     match wanted {
         SafetyBackup::Skip => None,
         SafetyBackup::Required => Some(Finding::new(
             FindingKind::SafetyRefused,
-            format!("{node}: the safety backup would be refused: {refusal}. To go without it, {without}"),
+            format!("{node}: the safety backup would be refused: {refusal}. To restore without one, {without}"),
         )),
         SafetyBackup::BestEffort => Some(Finding::new(
             FindingKind::NoSafetyBackup,
-            format!("{node}: there will be no safety backup, it would be refused: {refusal}"),
+            format!("{node}: there will be no safety backup, because it would be refused: {refusal}"),
         )),
     }
 }

@@ -60,14 +60,14 @@ pub fn compose_order(request: &PlannedRequest<'_>, facts: &OrderInput<'_>) -> Re
     let OrderInput { namespace, cluster: uid, old_cluster_id, author, token, now, .. } = facts;
     let because = |reason, words: &str| OrderRefusal(reason, words.to_owned());
     if !plan.blockers.is_empty() {
-        return Err(because(Reason::PlanRefused, "the plan has blockers: nothing is ordered"));
+        return Err(because(Reason::PlanRefused, "the plan has blockers: the restore was not started"));
     }
     let terms = PlannedTerms::of(cluster, plan);
     let code = terms.code(namespace, request.name(), &restore.spec, plan);
     if code.is_none() || code.as_deref() != Some(restore.spec.approval.trim()) {
         return Err(because(
             Reason::ApprovalMismatch,
-            "spec.approval is not the code of this plan: nothing is ordered",
+            "spec.approval is not the code of this plan: the restore was not started",
         ));
     }
     let backup_id: BackupId = backup.backup_id.parse().map_err(|error: InvalidBackupId| {

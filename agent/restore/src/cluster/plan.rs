@@ -107,10 +107,10 @@ pub fn decide_safety(
 ) -> (SafetyBackup, Option<String>) {
     let is_there = serves || refusal.is_some();
     let wanted = chosen.unwrap_or(if is_there { SafetyBackup::Required } else { SafetyBackup::Skip });
-    (wanted, refusal.or_else(|| (!serves).then(|| "etcd does not serve here".to_owned())))
+    (wanted, refusal.or_else(|| (!serves).then(|| "etcd is not serving on this master".to_owned())))
 }
 
-pub fn approved(own: &NodeName, attempt: i32, request: &ClusterRestore, plan: &RestorePlan) -> EtcdRestore {
+pub fn approved_request(own: &NodeName, attempt: i32, request: &ClusterRestore, plan: &RestorePlan) -> EtcdRestore {
     let spec = EtcdRestoreSpec {
         cluster: Some(request.clone()),
         member: None,
@@ -163,13 +163,13 @@ fn data_findings(facts: &HostPlanFacts, cluster: &ManifestCluster, said: &HostAc
         find(
             FindingKind::MasterUnable,
             "this master has data of the backup's own cluster: omit --without-data, so that the data is kept for a \
-             rollback. That flag is for masters that were emptied",
+             rollback. That flag is for masters whose disk was wiped",
         );
     }
     if !cluster_uids.is_empty() && !cluster_uids.contains(&cluster.uid) {
         let words = format!(
-            "the backup is of cluster {}, the data here of {}; if this master was emptied and began a cluster of \
-             its own since, pass --without-data",
+            "the backup is of cluster {}, but this master's data is of cluster {}. If this master's disk was wiped \
+             and its etcd has started a new cluster since, pass --without-data",
             cluster.uid,
             cluster_uids.join(", ")
         );
@@ -179,9 +179,9 @@ fn data_findings(facts: &HostPlanFacts, cluster: &ManifestCluster, said: &HostAc
         && said.cluster.as_ref() != Some(&cluster.uid)
     {
         let words = format!(
-            "cannot tell which cluster this master's data belongs to: its objects are encrypted at rest, or there \
-             is no Kubernetes in it. The backup is of the cluster whose kube-system has UID {uid}; if that is this \
-             one, or is meant, pass --allow-other-cluster {uid}",
+            "cannot tell which cluster this master's data belongs to: its objects are encrypted at rest, or it holds \
+             no Kubernetes objects. The backup is of the cluster whose kube-system has UID {uid}; if that is the \
+             cluster you want here, pass --allow-other-cluster {uid}",
             uid = cluster.uid
         );
         find(FindingKind::OtherCluster, &words);
@@ -189,12 +189,15 @@ fn data_findings(facts: &HostPlanFacts, cluster: &ManifestCluster, said: &HostAc
     if placed_cluster.is_none() {
         find(
             FindingKind::NoSafetyBackup,
-            "this master has no data, so it has nothing to go back to: if the restore is called off once it has \
-             stopped anything, its control plane stays off until another one",
+            "this master has no etcd data, so it has nothing to go back to: if the restore is rolled back after it \
+             has stopped anything, this master's control plane stays down until another restore succeeds",
         );
     }
     if live.is_none() && said.members.is_empty() {
-        find(FindingKind::Unknown, "etcd does not serve here: the members are those of the backup's cluster");
+        find(
+            FindingKind::Unknown,
+            "etcd is not serving on this master, so the members are taken to be those of the backup's cluster",
+        );
     }
     findings
 }
@@ -222,8 +225,8 @@ fn left_out(request: &ClusterRestore, facts: &HostPlanFacts, members: &[ListedMe
     let mut words: Vec<String> = forgotten
         .map(|member| {
             format!(
-                "{} ({}) is a member of this cluster and is left out: name it with --member as it stands here, or \
-                 with --lost as well where it is gone for good",
+                "{} ({}) is a member of this cluster and is left out: add it with --member, using this name and peer \
+                 URL, and also with --lost if it is gone for good",
                 member.name,
                 member.peer_urls.join(", ")
             )
@@ -233,7 +236,7 @@ fn left_out(request: &ClusterRestore, facts: &HostPlanFacts, members: &[ListedMe
     let takes_part = |name: &str| request.lost.iter().all(|lost| lost.as_str() != name);
     if !takes_part(own) || members.iter().all(|member| member.name != own) {
         words
-            .push(format!("this master, {own}, is not among the members: pass --member NAME=PEERURL for each of them"));
+            .push(format!("this master, {own}, is not among the members: pass --member NAME=PEERURL for every master"));
     }
     words.into_iter().map(|words| Finding::new(FindingKind::UnknownMember, words)).collect()
 }

@@ -95,7 +95,7 @@ pub fn ordered_with(name: &str, peer_url: &str) -> Order {
 fn ordered_after(change: impl FnOnce(&mut HostPlanScenario)) -> Order {
     let mut scenario = HostPlanScenario::new();
     change(&mut scenario);
-    let restore = approved(&"m0".into(), 1, &scenario.request, &scenario.plan());
+    let restore = approved_request(&"m0".into(), 1, &scenario.request, &scenario.plan());
     let input = OrderInput {
         namespace: NAMESPACE,
         cluster: "uid",
@@ -150,7 +150,7 @@ fn people_on_a_master_are_warned_of_what_an_object_warns_of() {
         ("NearQuota", "--quota-backend-bytes"),
         ("Volumes", "not restored"),
         ("NoSafetyBackup", "only the old data"),
-        ("Unknown", "which objects changed since the backup, nor of m1, m2 what room"),
+        ("Unknown", "which objects changed since the backup; also unknown for m1, m2: free disk space"),
     ] {
         assert!(has(&plan.warnings, kind, words), "{kind} {words}: {:#?}", plan.warnings);
     }

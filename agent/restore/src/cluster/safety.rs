@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 use crate::host_restores::restore_host::RestoreHost;
 
 /// For how long a store that does not say whose the archives are is asked again.
-const PATIENCE: Duration = Duration::from_secs(30);
+const OWNER_READ_TIMEOUT: Duration = Duration::from_secs(30);
 /// Within which etcd begins to send its snapshot, or refuses.
 const BEGINS_WITHIN: Duration = Duration::from_secs(10);
 
@@ -29,7 +29,7 @@ pub async fn find_refusal_of_location(
     cluster: &str,
 ) -> Option<String> {
     if spec.access_mode == AccessMode::ReadOnly {
-        return Some("the location is ReadOnly, and a restore writes into it".to_owned());
+        return Some("the location is ReadOnly, but a restore must write to it".to_owned());
     }
     if let Some(Err(error)) = spec.encryption.as_ref().map(parse_recipients) {
         return Some(error.to_string());
@@ -39,13 +39,14 @@ pub async fn find_refusal_of_location(
         Err(error) => return Some(error.to_string()),
     };
     let cancel = CancellationToken::new();
-    let ownership = OwnershipChecker { store, cluster, me: &me, patience: PATIENCE, cancel: &cancel };
+    let ownership = OwnershipChecker { store, cluster, me: &me, patience: OWNER_READ_TIMEOUT, cancel: &cancel };
     match ownership.check().await {
         // One that nobody owns is claimed by the backup itself.
         Ok(()) | Err(OwnershipError::Unclaimed { .. }) => None,
         Err(OwnershipError::OwnedByAnother(others)) if others.owner.uid == cluster => Some(format!(
-            "the archives belong to other masters of this cluster, says {}. Begin on one of those; or run `lifeboat \
-             backup create --location FILE --join-owners` here, which also takes a new backup",
+            "the location belongs to other masters of this cluster, according to {}. Start the restore on one of \
+             those, or make this master an owner with `lifeboat backup create --location FILE --join-owners`, which \
+             also takes a new backup",
             others.uri
         )),
         Err(OwnershipError::Store(error)) if error.class() != ErrorClass::Refused => None,

@@ -50,10 +50,9 @@ fn find_moved(own: &MemberAddress, listens: &[String], ordered: &str) -> Option<
     }
     let (name, url) = (&own.name, own.peer_urls.first()?);
     Some(format!(
-        "{name} would be restored at {ordered}, and its manifest has it listen at {url}: where the masters have new \
-         addresses, begin the restore with every member as it is now, `lifeboat restore start` with --member \
-         {name}={url} and one more --member NAME=PEERURL for each other master; where the manifest is wrong, correct \
-         it"
+        "{name} would be restored with peer URL {ordered}, but its etcd manifest says {url}. If the masters have new \
+         addresses, run `lifeboat restore start` with --member {name}={url} and one more --member NAME=PEERURL for \
+         each other master. If the manifest is wrong, correct it"
     ))
 }
 
@@ -67,14 +66,14 @@ pub async fn check_store_can_coordinate(store: &dyn ObjectStore, own: &NodeName)
     match probe_racing_creates(store, &key).await {
         Ok(true) => Ok(()),
         Ok(false) => Err(HostRestoreError::Refused(
-            "this store lets an object be created twice (it ignores If-None-Match, or lets several do it at once), \
-             so the masters could not agree in it: copy the backup to another location, and begin there. Nothing was \
-             changed"
+            "this store lets an object be created twice (it ignores If-None-Match, or lets concurrent requests all \
+             succeed), so the masters cannot coordinate a restore in it: copy the backup to another location, and \
+             start the restore from there. Nothing was changed"
                 .to_owned(),
         )),
         Err(error) if error.class() == ErrorClass::Refused => Err(HostRestoreError::Refused(format!(
-            "this master may not write into the location, which the masters need to coordinate the restore: \
-             {error}. Nothing was changed"
+            "this master may not write to the location, which the masters need to coordinate the restore: {error}. \
+             Nothing was changed"
         ))),
         Err(error) => Err(failed(&error)),
     }
@@ -99,8 +98,8 @@ pub async fn seal_or_ask(
     let is_given = given.is_some();
     match look_for_order(site, place, given).await? {
         SealOutcome::Nothing if !is_given && !has_unproven_order(site, place).await? => Err(HostRestoreError::Refused(
-            "no restore is under way in this location: `lifeboat restore start` on one master begins one, and says \
-             what to type here"
+            "no restore is under way in this location: run `lifeboat restore start` on one master first; it prints \
+             the command to run here"
                 .to_owned(),
         )),
         SealOutcome::WantsJoinCode(_) | SealOutcome::Nothing if !is_given => {
@@ -169,10 +168,10 @@ fn sealed(outcome: SealOutcome) -> Result<RestoreId, HostRestoreError> {
     match outcome {
         SealOutcome::Sealed(id, _) | SealOutcome::Ignored(id, SealRefusal::Known) => Ok(id),
         SealOutcome::Nothing => Err(HostRestoreError::Refused(
-            "no restore is under way in this location, or the code is of another one".to_owned(),
+            "no restore is under way in this location, or the join code belongs to another restore".to_owned(),
         )),
         SealOutcome::WantsJoinCode(id) => Err(HostRestoreError::Refused(format!(
-            "the join code is not that of restore {id}, which is under way in this location"
+            "the join code does not belong to restore {id}, which is under way in this location"
         ))),
         SealOutcome::Ignored(id, reason) => Err(HostRestoreError::Refused(format!("restore {id}: {reason}"))),
     }

@@ -20,31 +20,32 @@ pub enum FileRestoreError {
     #[error("{path} is not a sound snapshot of etcd: {source}", path = .path.display())]
     Unsound { path: PathBuf, source: SnapshotError },
     #[error(
-        "{path} is a copy of etcd's member/snap/db and is torn, as every copy that is made while etcd runs: \
+        "{path} is an inconsistent (torn) copy of etcd's member/snap/db, as copies made while etcd runs are: \
          {source}. Copy it again with etcd stopped, or take a snapshot",
         path = .path.display()
     )]
     TornCopy { path: PathBuf, source: SnapshotError },
     #[error(
-        "{path} has every page of etcd's database, all sound, but not the SHA-256 that ends a snapshot, as a copy \
-         of member/snap/db: pass --skip-hash-check to restore it",
+        "{path} is a complete, sound etcd database, but lacks the SHA-256 at the end of a snapshot, like a copy of \
+         member/snap/db: pass --skip-hash-check to restore it",
         path = .0.display()
     )]
     NoChecksum(PathBuf),
-    #[error("{path} cannot be proven: {reason}", path = .path.display())]
+    #[error("{path} cannot be verified: {reason}", path = .path.display())]
     Unproven { path: PathBuf, reason: &'static str },
-    #[error("{path} is not an order of this version of lifeboat: {source}", path = .path.display())]
+    #[error("{path} is not an order that this version of lifeboat can read: {source}", path = .path.display())]
     BadOrder { path: PathBuf, source: DocumentError },
     #[error(
-        "{path} has no order beside it: put it there with `lifeboat etcd restore`, so that every master restores alike",
+        "{path} has no order file beside it: stage it with `lifeboat etcd restore`, so that every master restores the \
+         same way",
         path = .0.display()
     )]
     NoOrder(PathBuf),
     #[error(transparent)]
     Order(#[from] OrderError),
     #[error(
-        "this order was carried out here already: its token must not be used again. To go back to the same file once \
-         more, begin again on the first master with --replace-order: that makes a new order, which every master \
+        "this order was carried out here already, and its cluster token must not be used twice. To restore the same \
+         file again, start on the first master with --replace-order. That creates a new order, which every master \
          needs before etcd starts anywhere"
     )]
     DoneBefore,
@@ -52,16 +53,16 @@ pub enum FileRestoreError {
     Version(String),
     #[error("{0}")]
     NoTool(String),
-    #[error("etcd's own tool failed: {0}")]
+    #[error("etcd's restore tool failed: {0}")]
     Tool(String),
     #[error("the data that etcdutl restored differs from the file: {0}")]
     ReadBack(String),
     #[error(
-        "the restore was interrupted and the new data was damaged. The old data is back in place and etcd is held: \
-         restore again with the same file and order"
+        "the restore was interrupted and the restored data was damaged. The old data is back in place, and etcd is \
+         kept from starting: restore again with the same file and order"
     )]
     DidNotLast,
-    #[error("stopped before the exchange; it begins anew at the next start")]
+    #[error("stopped before the data was swapped; the restore begins again at the next start")]
     Interrupted,
 }
 

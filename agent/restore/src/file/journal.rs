@@ -15,7 +15,7 @@ use lifeboat_master::data_volume::member_run::{HOST, journal_of, kept_data};
 use lifeboat_master::data_volume::new_data::clear_staging;
 use lifeboat_master::host::crashsafe;
 use lifeboat_master::host::optional_file::none_if_missing;
-use lifeboat_protocol::Ledger;
+use lifeboat_protocol::JournalSummary;
 use rustix::fs::RenameFlags;
 
 use super::released_journal::{is_released, read_released};
@@ -54,8 +54,8 @@ pub(super) fn write_records(
     Ok(crashsafe::replace_file(&path, &journal_of(records).map_err(failed)?, PRIVATE)?)
 }
 
-pub(super) fn ledger_of(records: &[Record]) -> Ledger {
-    records.iter().fold(Ledger::default(), |ledger, record| ledger.with(record, Duration::ZERO))
+pub(super) fn ledger_of(records: &[Record]) -> JournalSummary {
+    records.iter().fold(JournalSummary::default(), |ledger, record| ledger.with(record, Duration::ZERO))
 }
 
 pub(super) fn ended(id: &FileRestoreId, outcome: Outcome) -> Record {
@@ -90,7 +90,7 @@ pub fn was_restored(place: &EtcdDirectories, id: &FileRestoreId) -> Result<bool,
 /// use. Journals of those that are over get their last name.
 pub fn remove_unused_staging(place: &EtcdDirectories) -> Result<(), DataVolumeError> {
     for id in find_file_restores(place)? {
-        let Ledger { inodes, ended, .. } = ledger_of(&read_records(place, &id)?);
+        let JournalSummary { inodes, ended, .. } = ledger_of(&read_records(place, &id)?);
         let directory = place.restore(&id);
         if ended == Some(Outcome::Committed) {
             if directory.journal().exists() && !directory.staging().exists() {

@@ -119,16 +119,18 @@ fn members_of_file(
     }
     let mut doubts = Vec::new();
     if !sources.file.is_sure && !voters.is_empty() {
-        doubts.push("it does not say who votes, as those of clusters that began with etcd 3.4 may not".to_owned());
+        doubts.push("it does not say who votes, which is common for clusters created with etcd 3.4".to_owned());
     }
     let nameless = labels(voters.iter().filter(|member| member.name.is_empty()));
     if !nameless.is_empty() {
-        doubts.push(format!("{nameless}: in it without a name, as etcd 3.5.1 to 3.5.19 leaves masters that joined"));
+        doubts.push(format!(
+            "{nameless}: listed without a name, which etcd 3.5.1 to 3.5.19 does to members that joined later"
+        ));
     }
     let strangers = others.iter().filter(|other| !voters.iter().any(|voter| is_same_machine(voter, other)));
     let strangers = labels(strangers);
     if !strangers.is_empty() {
-        doubts.push(format!("{strangers}: in its list without a vote, so removed long ago, or still joining"));
+        doubts.push(format!("{strangers}: listed without a vote, so either removed long ago or still joining"));
     }
     let is_known = |one: &[MemberAddress], other: &[MemberAddress]| {
         one.iter().all(|member| other.iter().any(|other| is_same_member(member, other)))
@@ -211,7 +213,7 @@ fn as_etcd_takes_them(mut members: Vec<MemberAddress>) -> Result<Vec<MemberAddre
     for (at, member) in members.iter().enumerate() {
         let before = members.get(..at).unwrap_or_default();
         if before.iter().any(|other| other.name == member.name) {
-            return refused(format!("two members are called {}: give each a --name of its own first", member.name));
+            return refused(format!("two members are called {}: start each with its own --name first", member.name));
         }
         let has = |url: &&String| before.iter().flat_map(|other| &other.peer_urls).any(|other| is_same_url(url, other));
         if let Some(url) = member.peer_urls.iter().find(has) {

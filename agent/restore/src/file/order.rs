@@ -61,44 +61,44 @@ pub struct OrderSnapshot {
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OrderError {
     #[error(
-        "this node's etcd is {own}, which is not among the members of the restore ({members}): a file of another \
-         cluster, or a master that joined, left or moved since; where the list is right except for that, create the \
-         order with --member NAME=PEERURL for each master, and with --replace-order where there is one already"
+        "this master's etcd is {own}, which is not among the members of the restore ({members}). Either the file is \
+         of another cluster, or a master has joined, left or moved since. If the file is the right one, create the \
+         order with --member NAME=PEERURL for each master, and with --replace-order if there is one already"
     )]
     NotAMember { own: String, members: String },
     #[error(
-        "this node's etcd is {own} by its manifest, and {listed} in the list of members: where the list is right, \
-         correct --initial-advertise-peer-urls in the manifest; where the manifest is right, create the order with \
-         --member NAME=PEERURL for each master, and with --replace-order where there is one already"
+        "this master's etcd is {own} in its manifest, but {listed} in the list of members. If the list is right, \
+         correct --initial-advertise-peer-urls in the manifest. If the manifest is right, create the order with \
+         --member NAME=PEERURL for each master, and with --replace-order if there is one already"
     )]
     Moved { own: String, listed: String },
     #[error(
-        "only {first} creates the order, so that all masters use the same one: run this on {first} first, then \
-         bring the file that it writes here and give it with --order; if {first} is lost for good, pass --lost \
-         {first} and name every master that is left with --member NAME=PEERURL: the first of those creates the \
-         order, and {first} must not come back before its disk is emptied"
+        "only {first} creates the order, so that all masters use the same one: run this on {first} first, then copy \
+         the order file that it writes to this master and pass it with --order. If {first} is gone for good, pass \
+         --lost {first} and name every remaining master with --member NAME=PEERURL. The first of those then creates \
+         the order, and {first} must not come back before its disk is wiped"
     )]
     NotTheFirst { first: String },
     #[error("the file has SHA-256 {found}, the order is for {expected}: every master needs the same file")]
     OtherFile { found: String, expected: String },
     #[error(
-        "{0} would be left out, and where one still has its data a second cluster would run: name every master with \
-         --member NAME=PEERURL, and with --lost NAME each that is gone for good or has another name now; one without \
-         a name goes by its peer URL"
+        "{0} would be left out, and a master that is left out and still has its data would run a second cluster. Name \
+         every master with --member NAME=PEERURL, and pass --lost NAME for each that is gone for good or was renamed; \
+         for a member without a name, use its peer URL"
     )]
     LeftOut(String),
     #[error(
-        "the file does not settle who the masters are ({doubts}). Nothing is restored before each was named: say who \
-         there is now, each by the name of its etcd, with {flags}"
+        "the file does not show reliably who the masters are ({doubts}). Nothing is restored until you name the \
+         current masters, each by its etcd member name: {flags}"
     )]
     Unsettled { doubts: String, flags: String },
-    #[error("etcd takes no such members: {0}; name every master with --member NAME=PEERURL")]
+    #[error("etcd would reject this list of members: {0}; name every master with --member NAME=PEERURL")]
     RefusedByEtcd(String),
     #[error("the file is a snapshot of an etcd in which nothing was ever written: there is nothing to restore")]
     Empty,
     #[error("the file lists no members: give --member NAME=PEERURL for each master")]
     NoMembers,
-    #[error("the highest revision seen, {0}, leaves no room for a bump")]
+    #[error("the highest revision seen, {0}, is too large: the restored etcd could not continue above it")]
     RevisionTooHigh(i64),
 }
 

@@ -114,7 +114,7 @@ pub fn read_last_restore(volume: &Path) -> Option<LastRestore> {
             ref_: "unknown".to_owned(),
             outcome: "Unknown".to_owned(),
             message: format!(
-                "{} cannot be read: {error}; no policy deletes anything until it is readable, or gone",
+                "{} cannot be read: {error}; retention deletes no backup until this file is readable or removed",
                 path.display()
             ),
             ..LastRestore::default()

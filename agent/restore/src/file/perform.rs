@@ -22,11 +22,11 @@ use lifeboat_master::host::crash_point::{CrashPoint, crash_point};
 use lifeboat_master::host::crashsafe::{self, sync_directory};
 use lifeboat_master::host::optional_file::none_if_missing;
 use lifeboat_master::host::tools::find_restore_tool;
-use lifeboat_protocol::Ledger;
+use lifeboat_protocol::JournalSummary;
 use lifeboat_protocol::file::{
-    DataVolumeState, FileEffect, FileNext, FileSeen, PendingRestore, decide_file, pending_restore,
+    DataVolumeState, FileEffect, FileRestoreStep, ObservedFileRestore, PendingRestore, decide_file, pending_restore,
 };
-use lifeboat_protocol::next::DataSide;
+use lifeboat_protocol::next_step::DataSide;
 
 use super::error::FileRestoreError;
 use super::journal::{ended, find_unfinished_exchange, ledger_of, remove_unused_staging, was_restored, write_records};
@@ -94,7 +94,7 @@ impl FollowedRestore {
 
 fn read_volume(
     place: &EtcdDirectories,
-    journal: Ledger,
+    journal: JournalSummary,
     order: Option<&FileOrder>,
 ) -> Result<DataVolumeState, FileRestoreError> {
     let live = live_cluster(place)?;
@@ -190,27 +190,27 @@ impl<'r> FileRestoreRun<'r> {
         loop {
             let seen = self.look()?;
             match decide_file(&seen) {
-                FileNext::Start => return Ok(FileRestoreOutcome::Nothing),
-                FileNext::Hold => return Ok(FileRestoreOutcome::Held),
-                FileNext::Contradiction => {
+                FileRestoreStep::Start => return Ok(FileRestoreOutcome::Nothing),
+                FileRestoreStep::Hold => return Ok(FileRestoreOutcome::Held),
+                FileRestoreStep::Contradiction => {
                     return Err(DataVolumeError::Layout(format!(
-                        "neither the old data nor the new is in place below {}: somebody moved them; put them back \
-                         by hand",
+                        "neither the old data nor the restored data is in place below {}: somebody moved them; put \
+                         them back by hand",
                         self.job.place.data_dir.display()
                     ))
                     .into());
                 }
-                FileNext::Record(record) => self.record(record)?,
-                FileNext::End(Outcome::Committed) => {
+                FileRestoreStep::Record(record) => self.record(record)?,
+                FileRestoreStep::End(Outcome::Committed) => {
                     // An exchange that a kill cut off may be seen and not last.
                     self.trees.directories().iter().flatten().try_for_each(|path| crashsafe::sync_parent(path))?;
                     self.record(ended(&self.id, Outcome::Committed))?;
                 }
-                FileNext::End(Outcome::RolledBack) => {
+                FileRestoreStep::End(Outcome::RolledBack) => {
                     self.record(ended(&self.id, Outcome::RolledBack))?;
                     return Err(self.refused.unwrap_or(FileRestoreError::DidNotLast));
                 }
-                FileNext::Carry(effect) => {
+                FileRestoreStep::Carry(effect) => {
                     crash_point(format_args!("Before({effect:?})"));
                     match effect {
                         FileEffect::Stage => self.stage(say)?,
@@ -229,12 +229,12 @@ impl<'r> FileRestoreRun<'r> {
         }
     }
 
-    fn look(&self) -> Result<FileSeen, FileRestoreError> {
+    fn look(&self) -> Result<ObservedFileRestore, FileRestoreError> {
         let journal = ledger_of(&self.records);
         let volume = read_volume(self.job.place, journal, Some(&self.order))?;
         let DataLayout { placed, cluster: _, staging, inodes } = self.trees.look(journal.inodes)?;
         let (is_locked, is_refused) = (self.is_locked, self.refused.is_some());
-        Ok(FileSeen { volume, placed, staging, inodes, is_locked, is_refused })
+        Ok(ObservedFileRestore { volume, placed, staging, inodes, is_locked, is_refused })
     }
 
     fn record(&mut self, record: Record) -> Result<(), FileRestoreError> {
@@ -250,12 +250,12 @@ impl<'r> FileRestoreRun<'r> {
         let Self { job: FileRestoreJob { place, tools, proven, stop }, id, order, digest, trees, .. } = self;
         let file = place.restore_db();
         if !file.symlink_metadata().map_err(FileRestoreError::disk("looked at", &file))?.is_file() {
-            return Err(DataVolumeError::Layout(format!("{} is no regular file", file.display())).into());
+            return Err(DataVolumeError::Layout(format!("{} is not a regular file", file.display())).into());
         }
         if was_restored(place, id)? {
             return Err(FileRestoreError::DoneBefore);
         }
-        say(&format!("restoring {} by order {}", file.display(), short_code(digest)));
+        say(&format!("restoring {} with order {}", file.display(), short_code(digest)));
         self.result(FileRestorePhase::Staging, "the file is being proven and unpacked").write(&place.result())?;
         check_exchangeable(place)?;
         let proven = match proven {
@@ -327,7 +327,7 @@ impl<'r> FileRestoreRun<'r> {
 /// Room that could not be made changes nothing about how a restore went.
 fn forget_staging(place: &EtcdDirectories) {
     if let Err(error) = remove_unused_staging(place) {
-        tracing::warn!(%error, "what a restore had staged is still there");
+        tracing::warn!(%error, "the data staged by a restore could not be removed");
     }
 }
 
@@ -335,7 +335,8 @@ fn forget_staging(place: &EtcdDirectories) {
 /// be this member's last data.
 fn void_rejoin(place: &EtcdDirectories, directory: &StagingArea) -> Result<(), FileRestoreError> {
     if let Err(error) = adopt_released_run(place) {
-        tracing::warn!(%error, "a re-initialisation is put aside as it is");
+        tracing::warn!(%error, "the files of an unfinished re-initialisation could not be taken over; they are moved \
+                                aside unchanged");
         set_aside(&place.rejoin_directory(), &directory.old_rejoin())?;
         if let (Some(from), Some(to)) = (released_wal(place), &directory.old_rejoin_wal) {
             set_aside(&from, to)?;
@@ -352,7 +353,7 @@ fn void_rejoin(place: &EtcdDirectories, directory: &StagingArea) -> Result<(), F
         let result = CommandResult::new("reinitialize", CommandOutcome::Failed, words, begun, now);
         result.write(&place.command_result())?;
         if let Err(error) = crashsafe::remove_file(&place.command()) {
-            tracing::warn!(%error, "the command is still there");
+            tracing::warn!(%error, "the command file could not be removed");
         }
         sync_directory(&place.volume)?;
     }
@@ -382,7 +383,7 @@ fn give_up(place: &EtcdDirectories, error: &FileRestoreError) {
     let hold = std::fs::rename(place.restore_db(), place.failed())
         .and_then(|()| sync_directory(&place.volume).map_err(io::Error::other));
     if let Err(error) = hold {
-        tracing::error!(%error, "restore.db cannot be renamed; it is tried again at the next start");
+        tracing::error!(%error, "restore.db cannot be renamed, so the restore is tried again at the next start");
     }
     let earlier = FileRestoreResult::read(&place.result()).ok().flatten();
     let now = Timestamp::now();

@@ -47,7 +47,7 @@ pub(super) fn read_released(bytes: &[u8], path: &Path) -> Result<ReleasedFileJou
     let bad = |words: String| DataVolumeError::BadJournal { path: path.to_owned(), words };
     let journal: ReleasedFileJournal = serde_json::from_slice(bytes).map_err(|error| bad(error.to_string()))?;
     if journal.format_version != FORMAT {
-        return Err(bad(format!("its version is {}", journal.format_version)));
+        return Err(bad(format!("its format version, {}, is not supported", journal.format_version)));
     }
     Ok(journal)
 }

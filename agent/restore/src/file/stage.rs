@@ -44,7 +44,7 @@ pub struct StagingJob<'s> {
 pub fn stage_data(staging: &StagingJob<'_>, say: &mut dyn FnMut(&str)) -> Result<(), FileRestoreError> {
     for _ in 1..TOOL_TRIES {
         match try_staging(staging, say) {
-            Err(error) if error.is_tool_failure() => say(&format!("{error}: once more")),
+            Err(error) if error.is_tool_failure() => say(&format!("{error}; trying again")),
             staged => return staged,
         }
     }
@@ -65,7 +65,7 @@ fn try_staging(staging: &StagingJob<'_>, say: &mut dyn FnMut(&str)) -> Result<()
     owner.give(&place.own_directory())?;
     owner.give(file)?;
     let begun = Instant::now();
-    say(&format!("{} unpacks {}", tool.display(), file.display()));
+    say(&format!("{} is unpacking {}", tool.display(), file.display()));
     run_tool(staging, owner, say)?;
     crash_point(CrashPoint::FileIsUnpacked);
     if stop.load(Ordering::Relaxed) {
@@ -79,7 +79,7 @@ fn try_staging(staging: &StagingJob<'_>, say: &mut dyn FnMut(&str)) -> Result<()
     sync_directory(&directory.staging())?;
     sync_directory(&directory.root)?;
     check_result(staging)?;
-    say(&format!("the new data is whole and proven, {:.1} s", begun.elapsed().as_secs_f32()));
+    say(&format!("the restored data is complete and verified, {:.1} s", begun.elapsed().as_secs_f32()));
     Ok(())
 }
 
@@ -147,7 +147,7 @@ fn watch(
             if stop.load(Ordering::Relaxed) {
                 return Err(FileRestoreError::Interrupted);
             }
-            return Err(FileRestoreError::Tool(format!("it did not end within {} s", limit.as_secs())));
+            return Err(FileRestoreError::Tool(format!("it did not finish within {} s", limit.as_secs())));
         }
     };
     while let Ok(line) = lines.recv_timeout(Duration::from_millis(200)) {
@@ -189,11 +189,11 @@ fn check_result(staging: &StagingJob<'_>) -> Result<(), FileRestoreError> {
     let wal = directory.staged_wal();
     let head = read_wal_head(&wal).map_err(FileRestoreError::disk("read", &wal))?;
     let differs = |words: String| Err(FileRestoreError::ReadBack(words));
-    let Some(head) = head else { return differs("its WAL has no head".to_owned()) };
+    let Some(head) = head else { return differs("its WAL has no header".to_owned()) };
     let (cluster, member) = (EtcdClusterId(head.cluster_id), EtcdMemberId(head.node_id));
     if cluster != order.cluster_id() || Some(member) != order.member_id(&place.own.name) {
         return differs(format!(
-            "it is member {member} of cluster {cluster}, ordered was cluster {}",
+            "it is member {member} of cluster {cluster}, but the order is for cluster {}",
             order.cluster_id()
         ));
     }
@@ -203,11 +203,11 @@ fn check_result(staging: &StagingJob<'_>) -> Result<(), FileRestoreError> {
         return differs("it lists other members than the order".to_owned());
     }
     if made.revision != order.bump_to {
-        return differs(format!("its revision is {}, ordered was {}", made.revision, order.bump_to));
+        return differs(format!("its revision is {}, but the order says {}", made.revision, order.bump_to));
     }
     let rest = made.content_hash.minus(proven.database.content_hash);
     if made.revisions != proven.database.revisions + 1 || !is_bump(rest, made.revision) {
-        return differs("its content is another".to_owned());
+        return differs("its keys or values differ".to_owned());
     }
     Ok(())
 }

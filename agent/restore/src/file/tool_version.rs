@@ -9,20 +9,21 @@ pub fn decide_tool(
     let tool = match (file, server) {
         (None, None) => {
             return Err(
-                "neither the file nor this node tells which version of etcd it is: give --etcd-version".to_owned()
+                "neither the file nor this master shows which version of etcd to restore for: pass --etcd-version"
+                    .to_owned(),
             );
         }
         (Some(only), None) | (None, Some(only)) => only,
         (Some(file), Some(server)) if server == file || server == file.next() => server,
         (Some(file), Some(server)) if server < file => {
             return Err(format!(
-                "the file is of etcd {file} and this node runs etcd {server}, which cannot read newer data: run etcd \
-                 {file} first"
+                "the file is of etcd {file} and this master runs etcd {server}, which cannot read newer data: run \
+                 etcd {file} first"
             ));
         }
         (Some(file), Some(server)) => {
             return Err(format!(
-                "the file is of etcd {file} and this node runs etcd {server}: etcd reads data of its own minor \
+                "the file is of etcd {file} and this master runs etcd {server}: etcd only reads data of its own minor \
                  version and of the one before, so run etcd {} first",
                 file.next()
             ));

@@ -12,17 +12,17 @@ use super::perform::read_pending;
 pub fn find_pending_operation(place: &EtcdDirectories) -> Result<Option<String>, FileRestoreError> {
     if is_rejoining(place) {
         return Ok(Some(
-            "the member of this master is being re-initialised: wait until that is over (`lifeboat etcd status`). \
-             Where it waits for a second member that is gone for good, restore all masters from a file by hand, \
-             `lifeboat etcd restore`: that takes its place"
+            "this master's member is being re-initialised: wait until that has finished (`lifeboat etcd status`). If \
+             it is waiting for another member that is gone for good, restore all masters from a file with `lifeboat \
+             etcd restore`, which replaces the re-initialisation"
                 .to_owned(),
         ));
     }
     Ok(match read_pending(place)? {
         PendingRestore::Nothing => None,
         PendingRestore::Staged | PendingRestore::Held | PendingRestore::Exchanging => Some(
-            "a restore from a file waits on this master: see `lifeboat etcd restore --status`, and take it back with \
-             --abort"
+            "a restore from a file waits on this master: see `lifeboat etcd restore --status`, or cancel it with \
+             `lifeboat etcd restore --abort`"
                 .to_owned(),
         ),
     })

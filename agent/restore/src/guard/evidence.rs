@@ -14,9 +14,10 @@ use lifeboat_etcd::peer::fetch_peer_cluster;
 use lifeboat_executor::{OrderProof, PublishedOrder, PublishedOrders, RestoreDirectory, find_restores, read_journal};
 use lifeboat_master::data_volume::identity::read_wal_head;
 use lifeboat_master::host::guard_directory::{GuardDirectory, GuardOverrule};
-use lifeboat_protocol::Ledger;
+use lifeboat_protocol::JournalSummary;
 use lifeboat_protocol::guard::{
-    BootVerdict, GuardSeen, GuardVerdict, JournalSeen, OrderFacts, OrdersSeen, STORE_PATIENCE, decide_guard, may_boot,
+    BootVerdict, GuardVerdict, LocalJournalState, ObservedGuardState, ObservedOrders, OrderSummary, STORE_PATIENCE,
+    decide_guard, may_boot,
 };
 use tokio::time::{Instant, timeout_at};
 
@@ -102,7 +103,7 @@ pub fn find_active_operation(site: &RestoreHost) -> Result<Option<String>, HostR
         // One that has ended may still have to tell the location so, and decides nothing here any more.
         let is_at_work = match read_journal(&directory.journal())? {
             Some(Ok(journal)) => {
-                let ledger = Ledger::from(&journal);
+                let ledger = JournalSummary::from(&journal);
                 ledger.ended.is_none() && (may_boot(&ledger) == BootVerdict::HoldAll || is_running(&directory)?)
             }
             Some(Err(_)) | None => is_running(&directory)?,
@@ -147,15 +148,15 @@ pub async fn gather_evidence(
             }
         }
     }
-    let seen = GuardSeen {
+    let seen = ObservedGuardState {
         own_cluster,
         begins_cluster: site.node.discovery().initial_cluster.len() <= 1,
-        orders: OrdersSeen::Answers(&[]),
+        orders: ObservedOrders::Answers(&[]),
         peers: &[],
         ended_by_hand: false,
     };
     for (order, facts) in facts {
-        let guard = decide_guard(&GuardSeen { orders: OrdersSeen::Answers(&[facts]), ..seen });
+        let guard = decide_guard(&ObservedGuardState { orders: ObservedOrders::Answers(&[facts]), ..seen });
         if guard != GuardVerdict::Start {
             return Ok(GuardEvidence { guard, because: Some(order), cluster: own_cluster, is_told: true });
         }
@@ -168,13 +169,14 @@ pub async fn gather_evidence(
     // the rest down.
     let serves = peers.iter().any(|peer| Some(*peer) == own_cluster) && fetch_serving_status(site).await.is_some();
     let ended_by_hand = serves || is_overruled(&overruled, own_cluster) || has_ended_by_hand(site)?;
-    let silent = GuardSeen { orders: OrdersSeen::Silent(STORE_PATIENCE), peers: &peers, ended_by_hand, ..seen };
+    let silent =
+        ObservedGuardState { orders: ObservedOrders::Silent(STORE_PATIENCE), peers: &peers, ended_by_hand, ..seen };
     Ok(GuardEvidence { guard: decide_guard(&silent), because: None, cluster: own_cluster, is_told: !peers.is_empty() })
 }
 
-fn facts_of(site: &RestoreHost, order: &Order, proof: OrderProof) -> Result<OrderFacts, HostRestoreError> {
+fn facts_of(site: &RestoreHost, order: &Order, proof: OrderProof) -> Result<OrderSummary, HostRestoreError> {
     let journal = RestoreDirectory::of(&site.lifeboat(), &order.restore_id).journal();
-    Ok(OrderFacts {
+    Ok(OrderSummary {
         old_cluster: order.old_cluster_id,
         names_me_lost: order
             .lost
@@ -184,7 +186,7 @@ fn facts_of(site: &RestoreHost, order: &Order, proof: OrderProof) -> Result<Orde
             OrderProof::Authentic(decision) => decision,
             OrderProof::Unknown => None,
         },
-        journal: read_journal(&journal)?.map_or(JournalSeen::None, |journal| JournalSeen::of(&journal)),
+        journal: read_journal(&journal)?.map_or(LocalJournalState::None, |journal| LocalJournalState::of(&journal)),
     })
 }
 
@@ -195,7 +197,7 @@ fn is_overruled(overruled: &GuardOverrule, own: Option<EtcdClusterId>) -> bool {
 fn has_ended_by_hand(site: &RestoreHost) -> Result<bool, HostRestoreError> {
     let Some((_, directory)) = newest_first(&site.lifeboat())?.into_iter().next() else { return Ok(false) };
     Ok(match read_journal(&directory.journal())? {
-        Some(Ok(journal)) => matches!(Ledger::from(&journal).learned, Some((_, DecisionSource::Hand))),
+        Some(Ok(journal)) => matches!(JournalSummary::from(&journal).learned, Some((_, DecisionSource::Hand))),
         Some(Err(_)) | None => false,
     })
 }

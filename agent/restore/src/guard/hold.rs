@@ -9,7 +9,7 @@ use std::time::Duration;
 use lifeboat_master::control_plane::pods::StaticPodFiles;
 use lifeboat_master::control_plane::processes;
 use lifeboat_master::host::guard_directory::{GuardDirectory, GuardHold};
-use lifeboat_protocol::next::EtcdClients;
+use lifeboat_protocol::next_step::EtcdClients;
 
 use crate::host_restores::HostRestoreError;
 use crate::host_restores::restore_host::RestoreHost;

@@ -60,7 +60,10 @@ impl GuardWatch {
 
     pub async fn run(mut self, stop: &CancellationToken) -> GuardState {
         let mut look = tokio::time::timeout(FIRST_LOOK, self.look()).await.unwrap_or_else(|_| {
-            Err(HostRestoreError::Failed(format!("no answer within {} s: everything may start", FIRST_LOOK.as_secs())))
+            Err(HostRestoreError::Failed(format!(
+                "the guard's first check did not finish within {} s, so the control plane is allowed to start",
+                FIRST_LOOK.as_secs()
+            )))
         });
         notify_ready();
         loop {
@@ -83,7 +86,10 @@ impl GuardWatch {
 
     fn complain(&mut self, words: &str) {
         if self.trouble != words {
-            tracing::warn!(error = words, "cannot tell whether this master may run; nothing is changed");
+            tracing::warn!(
+                error = words,
+                "the guard cannot tell whether this master's etcd data is current; it changes nothing"
+            );
             words.clone_into(&mut self.trouble);
         }
     }
@@ -156,7 +162,9 @@ impl GuardWatch {
         let directory = self.directory.clone();
         match blocking(move || return_manifests(&site, &directory)).await? {
             ManifestReturn::All => tracing::info!(since = %held.since, "etcd and API server are no longer held"),
-            ManifestReturn::SetUpAnew => tracing::info!("this master was set up anew; nothing is held any more"),
+            ManifestReturn::SetUpAnew => tracing::info!(
+                "this master was set up again from scratch; the guard no longer holds its etcd and API server"
+            ),
         }
         Ok(GuardState::Free)
     }
@@ -194,22 +202,24 @@ async fn blocking<T: Send + 'static>(
 fn words_of(reason: HoldReason, order: Option<&Order>) -> String {
     let held = "etcd and API server of this master are HELD by lifeboat-guard";
     let restore = order.map(|order| format!("restore {} of {}", order.restore_id, order.time)).unwrap_or_default();
-    let rejoin = "have it join them without its data: `lifeboat etcd-pod install --endpoint \
-                  https://OTHER-MASTER:2379` unless that is installed, then `lifeboat etcd reinitialize --wait` \
-                  (docs/how-to/after-a-restore.md)";
-    let overrule = "If the other masters run this very data again, `lifeboat restore guard overrule` starts it";
+    let rejoin = "re-initialise it from the other masters: `lifeboat etcd-pod install --endpoint \
+                  https://OTHER-MASTER:2379` unless the supervisor is installed already, then `lifeboat etcd \
+                  reinitialize --wait` (docs/how-to/after-a-restore.md)";
+    let overrule = "Only if the other masters are back on the same data as this one, start it with `lifeboat restore \
+                    guard overrule`";
     match reason {
         HoldReason::Sleeper => format!(
             "{held}: the cluster was restored while this master was off ({restore}), so its data is outdated. To \
              make it a member again, {rejoin}. {overrule}"
         ),
         HoldReason::LostUndecided => format!(
-            "{held}: {restore} is under way and calls this master lost. The guard checks every few seconds; once \
-             that restore has ended, this master starts or says what to do"
+            "{held}: {restore} is under way and calls this master lost. The guard checks every few seconds; when that \
+             restore has ended, this master starts, or `lifeboat restore status` says what to do"
         ),
         HoldReason::PeersElsewhere | HoldReason::Asking => format!(
-            "{held}: the other masters run another cluster than the one whose data lies here, so they were restored \
-             while this one was away; the location could not tell. To make it a member again, {rejoin}. {overrule}"
+            "{held}: the other masters run another cluster than the one in this master's data directory, so they were \
+             restored while this master was off; the location could not confirm that. To make it a member again, \
+             {rejoin}. {overrule}"
         ),
     }
 }

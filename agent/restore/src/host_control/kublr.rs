@@ -13,12 +13,12 @@ use lifeboat_master::control_plane::units::KublrUnits;
 use lifeboat_master::data_volume::exclusive_access::find_listening_address;
 use lifeboat_master::data_volume::layout::EtcdDirectories;
 use lifeboat_master::host::tools::{EtcdMinorVersion, find_server};
-use lifeboat_protocol::next::{DataSide, EtcdClients};
+use lifeboat_protocol::next_step::{DataSide, EtcdClients};
 use lifeboat_protocol::observed::{ControlPlane, EtcdState};
 
 use super::error::{copy_error, permanent_error, transient_error};
 use super::hold::ServiceHold;
-use super::programs::{ETCD_PATIENCE, LOOK_AGAIN, ProgramFinder, control_plane};
+use super::programs::{LOOK_AGAIN, ProgramFinder, RESTORE_ETCD_STOP_GRACE, control_plane};
 use super::runtime::{ControlPlaneRuntime, ControlPlaneState, note_kubelet};
 use super::standalone_etcd::{StandaloneEtcd, etcd_command};
 use super::start_turn::{StartTurn, address_of};
@@ -27,7 +27,7 @@ use super::start_turn::{StartTurn, address_of};
 const OPENS_WITHIN: Duration = Duration::from_secs(20);
 const REST: Duration = Duration::from_secs(2);
 /// Within which Kublr starts everything. What is begun again sooner is stopped again first, and would never be there.
-const START_PATIENCE: Duration = Duration::from_secs(300);
+const KUBLR_STARTS_WITHIN: Duration = Duration::from_secs(300);
 /// A host that knows a name says so at once.
 const NAME_WITHIN: Duration = Duration::from_secs(5);
 
@@ -60,7 +60,7 @@ fn how_etcd_runs(running: &[HostProcess], own: Option<u32>) -> EtcdState {
 impl KublrRuntime {
     async fn program(&self) -> Result<PathBuf, HostControlError> {
         let unknown =
-            || permanent_error("the version of this master's etcd is not known: its image has no tag that says it");
+            || permanent_error("the version of this master's etcd is not known: its image tag does not show it");
         let (tools_dir, minor) = (self.tools_dir.clone(), self.server.ok_or_else(unknown)?);
         let found = tokio::task::spawn_blocking(move || find_server(&tools_dir, minor)).await;
         found.map_err(transient_error)?.map_err(permanent_error)
@@ -74,14 +74,14 @@ impl KublrRuntime {
             return Ok(());
         }
         Err(permanent_error(format!(
-            "something listens at {address} on this master, and no process {API_SERVER} is seen that does: this is \
-             not understood well enough to restore it. See `Kublr, by hand`"
+            "something listens at {address} on this master, but no {API_SERVER} process was found that does. Lifeboat \
+             cannot restore this setup safely: see docs/how-to/kublr-by-hand.md"
         )))
     }
 
     async fn end_own(&mut self) {
         if let Some(own) = self.alone.take() {
-            own.end(ETCD_PATIENCE).await;
+            own.end(RESTORE_ETCD_STOP_GRACE).await;
         }
     }
 }
@@ -156,7 +156,7 @@ impl ControlPlaneRuntime for KublrRuntime {
         while begun.elapsed() < OPENS_WITHIN && self.programs.look()?.etcd.is_empty() {
             if !own.runs() {
                 let how = own.end(Duration::ZERO).await;
-                tracing::warn!("etcd ended at once ({how}); its log is above");
+                tracing::warn!("etcd exited right after its start ({how}); its log is above");
                 tokio::time::sleep(REST).await;
                 return Ok(true);
             }
@@ -178,7 +178,7 @@ impl ControlPlaneRuntime for KublrRuntime {
         self.hold.remove_unit_conditions().map_err(transient_error)?;
         systemctl(&["daemon-reload"]).await.map_err(transient_error)?;
         note_kubelet(&self.restore)?;
-        self.programs.wait_until(START_PATIENCE, |running| Ok(self.look(running)?.is_all_there())).await.map(drop)
+        self.programs.wait_until(KUBLR_STARTS_WITHIN, |running| Ok(self.look(running)?.is_all_there())).await.map(drop)
     }
 
     async fn restart_kubelet(&mut self) -> EffectResult {
@@ -223,8 +223,8 @@ async fn check_name(peer_url: &str) -> EffectResult {
         return Ok(());
     }
     Err(permanent_error(format!(
-        "this host does not know {address}, where a member of etcd is, and a restore runs etcd on the host itself \
-         for a while: put the names and addresses of all members into /etc/hosts of every master"
+        "this master cannot resolve {address}, the address of an etcd member. A restore runs etcd outside its pod for \
+         a while: put the names and addresses of all members into /etc/hosts on every master"
     )))
 }
 

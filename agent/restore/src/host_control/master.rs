@@ -14,9 +14,9 @@ use lifeboat_executor::{EffectResult, HostControl, HostControlError};
 use lifeboat_master::data_volume::directories::check_exchangeable;
 use lifeboat_master::host::crash_point::crash_point;
 use lifeboat_master::host::crashsafe;
-use lifeboat_protocol::next::DataSide;
+use lifeboat_protocol::next_step::DataSide;
 use lifeboat_protocol::observed::{EtcdState, HostState};
-use lifeboat_protocol::{Effect, Ledger, Phase};
+use lifeboat_protocol::{Effect, JournalSummary, ProtocolPhase};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -168,7 +168,7 @@ impl MasterHostControl {
 
     async fn take_safety(&self, stop: &CancellationToken) -> EffectResult {
         let Some(safety) = &self.safety else {
-            return Err(permanent_error("only the author of the order takes the safety backup"));
+            return Err(permanent_error("only the master that started the restore takes the safety backup"));
         };
         let taken = safety.take(stop).await?;
         crashsafe::replace_file(&self.safety_file(), taken.as_bytes(), 0o600).map_err(transient_error)
@@ -191,7 +191,7 @@ impl MasterHostControl {
 
 #[async_trait]
 impl HostControl for MasterHostControl {
-    async fn look(&mut self, journal: &Ledger) -> Result<HostState, HostControlError> {
+    async fn look(&mut self, journal: &JournalSummary) -> Result<HostState, HostControlError> {
         if journal.no_old_data && journal.inodes.is_none() {
             self.trees.stand_in().map_err(transient_error)?;
         }
@@ -199,7 +199,7 @@ impl HostControl for MasterHostControl {
         let running = self.programs.look()?;
         let ControlPlaneState { etcd, control_plane, held, given_back, manifests_saved } =
             self.keeper.look(&running)?;
-        if etcd == EtcdState::Alone && journal.phase() == Phase::Serving {
+        if etcd == EtcdState::Alone && journal.phase() == ProtocolPhase::Serving {
             self.has_run = true;
             if self.trees.locks().new {
                 // A kubelet that was slow started it after the data was locked again for the next try.
@@ -229,14 +229,14 @@ impl HostControl for MasterHostControl {
         })
     }
 
-    async fn carry(&mut self, effect: Effect, journal: &Ledger, stop: &CancellationToken) -> EffectResult {
+    async fn carry(&mut self, effect: Effect, journal: &JournalSummary, stop: &CancellationToken) -> EffectResult {
         crash_point(format_args!("Before({effect:?})"));
         if matches!(effect, Effect::StartAlone { .. }) {
             self.falls += u32::from(std::mem::take(&mut self.has_run));
             // Once it may have been decided that this data stays, it is started for as long as it takes.
-            if journal.phase() == Phase::Serving && self.falls >= MOST_FALLS {
+            if journal.phase() == ProtocolPhase::Serving && self.falls >= MOST_FALLS {
                 return Err(permanent_error(format!(
-                    "the restored etcd ended by itself {MOST_FALLS} times: its log says why ({})",
+                    "the restored etcd exited {MOST_FALLS} times: its log says why ({})",
                     self.keeper.log_of_etcd()
                 )));
             }
@@ -266,8 +266,8 @@ impl MasterHostControl {
         match placed.filter(|placed| *placed != self.order.old_cluster_id) {
             None => Ok(()),
             Some(placed) => Err(permanent_error(format!(
-                "the data here is of etcd cluster {placed} by now, not of the one that this restore replaces: it was \
-                 restored by other means meanwhile"
+                "this master's data now belongs to etcd cluster {placed}, not to the cluster that this restore \
+                 replaces: it was restored by other means in the meantime"
             ))),
         }
     }

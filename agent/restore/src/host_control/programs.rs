@@ -15,10 +15,10 @@ use super::error::transient_error;
 /// An API server that does not listen any more serves nobody, and is not waited for while it drains its connections for
 /// half a minute. Before it stops listening it takes itself off a list in etcd, which needs a quorum: where the other
 /// masters were quicker it would try for as long.
-const CLIENT_PATIENCE: Duration = Duration::from_secs(2);
+const RESTORE_CLIENT_STOP_GRACE: Duration = Duration::from_secs(2);
 /// etcd ends within half a second, but for the one that leads: it looks seven seconds for another that would take the
 /// lead, and all others end too. What counts of its data is fsynced.
-pub const ETCD_PATIENCE: Duration = Duration::from_millis(500);
+pub const RESTORE_ETCD_STOP_GRACE: Duration = Duration::from_millis(500);
 /// Within which a reader of the data lets go of it by itself.
 const LETS_GO_WITHIN: Duration = Duration::from_millis(500);
 const STRANGER_PATIENCE: Duration = Duration::from_secs(5);
@@ -38,11 +38,11 @@ impl ProgramFinder {
     /// Ends API server, controller-manager and scheduler.
     pub async fn end_clients(&self) -> EffectResult {
         let clients = self.look()?.clients.into_values().flatten().collect();
-        end_on_thread(clients, CLIENT_PATIENCE, Some(self.api_server)).await.map_err(transient_error)
+        end_on_thread(clients, RESTORE_CLIENT_STOP_GRACE, Some(self.api_server)).await.map_err(transient_error)
     }
 
     pub async fn end_etcd(&self) -> EffectResult {
-        end_on_thread(self.look()?.etcd, ETCD_PATIENCE, None).await.map_err(transient_error)
+        end_on_thread(self.look()?.etcd, RESTORE_ETCD_STOP_GRACE, None).await.map_err(transient_error)
     }
 
     /// Ends whatever else has files of the data open.

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use lifeboat_executor::{EffectResult, HostControlError};
 use lifeboat_master::control_plane::processes::RunningPrograms;
 use lifeboat_master::host::crashsafe;
-use lifeboat_protocol::next::{DataSide, EtcdClients};
+use lifeboat_protocol::next_step::{DataSide, EtcdClients};
 use lifeboat_protocol::observed::{ControlPlane, EtcdState};
 
 use super::error::transient_error;

@@ -27,7 +27,7 @@ use lifeboat_master::host::stop_flag::StopFlag;
 use lifeboat_master::host::tools::{EtcdMinorVersion, find_restore_tool};
 
 /// For how long a store that does not answer is asked again. The executor comes back anyway.
-const PATIENCE: std::time::Duration = std::time::Duration::from_secs(30);
+const MANIFEST_READ_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
 
 #[derive(Clone, Debug)]
 pub struct BackupSource {
@@ -87,12 +87,17 @@ async fn fetch(
 ) -> Result<ProvenSnapshot, HostControlError> {
     let BackupSource { store, known, identities, .. } = supply;
     let backup = &order.backup;
-    let manifests =
-        ClusterManifests { store: store.as_ref(), cluster: &backup.cluster, known, patience: PATIENCE, cancel: stop };
+    let manifests = ClusterManifests {
+        store: store.as_ref(),
+        cluster: &backup.cluster,
+        known,
+        patience: MANIFEST_READ_TIMEOUT,
+        cancel: stop,
+    };
     let found = manifests.fetch(&backup.backup_id).await.map_err(of_manifest)?.manifest;
     if found.snapshot.sha256 != backup.sha256 {
         return Err(permanent_error(format!(
-            "the manifest of {} names another snapshot than the order: check who has write access to the location",
+            "the manifest.json of {} names another snapshot than the order: check who has write access to the location",
             backup.backup_id
         )));
     }
@@ -106,7 +111,7 @@ async fn fetch(
         && proven.database.content_hash.to_string() == backup.content_hash
         && proven.database.revision == backup.revision;
     if !is_ordered {
-        return Err(permanent_error(format!("what lies at {key} is not the snapshot of the order")));
+        return Err(permanent_error(format!("the object {key} is not the snapshot that the order names")));
     }
     Ok(proven)
 }

@@ -14,7 +14,7 @@ use lifeboat_master::data_volume::new_data::DataOwner;
 use lifeboat_master::host::child::child_command;
 use lifeboat_master::host::host_launch::host_launch_of;
 use lifeboat_master::host::static_pod::parse_static_pod;
-use lifeboat_protocol::next::EtcdClients;
+use lifeboat_protocol::next_step::EtcdClients;
 use rustix::process::{Pid, Signal, kill_process};
 
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
@@ -28,7 +28,7 @@ pub fn etcd_command(
     clients: EtcdClients,
 ) -> Result<Command, String> {
     let pod = parse_static_pod(manifest).map_err(|error| error.to_string())?;
-    let container = pod.container_running(ETCD).ok_or("no container of etcd's manifest runs it")?;
+    let container = pod.container_running(ETCD).ok_or("no container in etcd's manifest runs etcd")?;
     let mut line = host_launch_of(&pod, container)?;
     // Whatever is mounted where: the data that was put in place, and no other.
     line.overrule("data-dir", &place.data_dir.to_string_lossy());

@@ -11,7 +11,7 @@ use futures::future::join_all;
 use lifeboat_crds::order::{EtcdClusterId, Order, OrderedMember};
 use lifeboat_etcd::client::TlsFiles;
 use lifeboat_etcd::peer::fetch_peer_cluster;
-use lifeboat_protocol::next::DataSide;
+use lifeboat_protocol::next_step::DataSide;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 

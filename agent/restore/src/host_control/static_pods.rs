@@ -12,7 +12,7 @@ use lifeboat_master::control_plane::pods::{API_SERVER, PresentManifests, StaticP
 use lifeboat_master::control_plane::processes::RunningPrograms;
 use lifeboat_master::control_plane::services::ServiceManager;
 use lifeboat_master::host::files::HostRoot;
-use lifeboat_protocol::next::{DataSide, EtcdClients};
+use lifeboat_protocol::next_step::{DataSide, EtcdClients};
 use lifeboat_protocol::observed::EtcdState;
 
 use super::api_server::wait_ready;
@@ -22,7 +22,7 @@ use super::runtime::{ControlPlaneRuntime, ControlPlaneState, note_kubelet};
 use super::start_turn::StartTurn;
 
 /// Within which a kubelet starts what it is given; what is not there then is looked for again.
-pub const START_PATIENCE: Duration = Duration::from_secs(20);
+pub const KUBELET_STARTS_WITHIN: Duration = Duration::from_secs(20);
 
 #[derive(Debug)]
 pub struct StaticPodRuntime {
@@ -105,7 +105,7 @@ impl ControlPlaneRuntime for StaticPodRuntime {
         let size = std::fs::metadata(&self.database).map(|metadata| metadata.len()).unwrap_or(0);
         let clients = if is_near_quota(size, self.quota) { EtcdClients::Loopback } else { clients };
         self.pods.start_alone(clients).map_err(copy_error)?;
-        self.programs.wait_until(START_PATIENCE, |running| Ok(!running.etcd.is_empty())).await
+        self.programs.wait_until(KUBELET_STARTS_WITHIN, |running| Ok(!running.etcd.is_empty())).await
     }
 
     async fn start_all(&mut self, data: DataSide) -> EffectResult {
@@ -128,12 +128,15 @@ impl ControlPlaneRuntime for StaticPodRuntime {
         // The others end themselves where no API server answers, and a kubelet starts them again ten seconds later.
         // Until then they would only take processors from it.
         if self.pods.programs().map_err(transient_error)?.iter().any(|program| program == API_SERVER)
-            && !wait_ready(self.programs.api_server, START_PATIENCE).await
+            && !wait_ready(self.programs.api_server, KUBELET_STARTS_WITHIN).await
         {
-            tracing::info!("the API server does not answer yet: the rest is started all the same");
+            tracing::info!("the API server does not answer yet; starting the other components anyway");
         }
         self.pods.start_all().map_err(transient_error)?;
-        self.programs.wait_until(START_PATIENCE, |running| Ok(self.look(running)?.is_all_there())).await.map(drop)
+        self.programs
+            .wait_until(KUBELET_STARTS_WITHIN, |running| Ok(self.look(running)?.is_all_there()))
+            .await
+            .map(drop)
     }
 
     async fn restart_kubelet(&mut self) -> EffectResult {

@@ -76,7 +76,7 @@ impl HostAdministratorChannel {
         Self { root: directory.root().to_owned(), sealed, node, progress: ExecutorProgress::default() }
     }
 
-    fn word(&self) -> Result<Option<ManualVerdict>, HostControlError> {
+    fn manual_verdict(&self) -> Result<Option<ManualVerdict>, HostControlError> {
         let own = (&self.node, self.root.join("journal"));
         let judged = ManualDecision::of(&self.root).judgement(&self.sealed, (own.0, &own.1));
         match judged.map_err(transient_error)? {
@@ -90,10 +90,11 @@ impl HostAdministratorChannel {
 
     fn wishes_for(&self, name: &str) -> Result<bool, HostControlError> {
         let path = self.root.join(name);
-        path.try_exists().map_err(|error| transient_error(format!("{} cannot be looked for: {error}", path.display())))
+        path.try_exists()
+            .map_err(|error| transient_error(format!("cannot check whether {} exists: {error}", path.display())))
     }
 
-    fn answer(&self, wish: &str) {
+    fn remove_request(&self, wish: &str) {
         let _ = std::fs::remove_file(self.root.join(wish));
     }
 
@@ -109,7 +110,7 @@ impl AdministratorChannel for HostAdministratorChannel {
             cancel: self.wishes_for(CANCEL)?,
             release: self.wishes_for(RELEASE)?,
             surrender: self.wishes_for(SURRENDER)?,
-            hand: self.word()?,
+            hand: self.manual_verdict()?,
         })
     }
 
@@ -126,7 +127,7 @@ impl AdministratorChannel for HostAdministratorChannel {
                 self.write();
             }
             ExecutorNotice::GivesUp(words) => {
-                tracing::warn!("gives up: {words}");
+                tracing::warn!("giving up the restore: {words}");
                 if let Err(error) = crashsafe::replace_file(&self.root.join(WHY), words.as_bytes(), 0o600) {
                     tracing::warn!(%error, "the reason for giving up could not be saved; it is only in this log");
                 }
@@ -135,10 +136,10 @@ impl AdministratorChannel for HostAdministratorChannel {
                 tracing::info!(?record, "recorded");
                 crash_point(format_args!("Recorded({record:?})"));
                 match record {
-                    Record::ReleaseGranted => self.answer(RELEASE),
-                    Record::Surrendered => self.answer(SURRENDER),
+                    Record::ReleaseGranted => self.remove_request(RELEASE),
+                    Record::Surrendered => self.remove_request(SURRENDER),
                     Record::Resumed => {
-                        self.answer(SURRENDER);
+                        self.remove_request(SURRENDER);
                         if let Err(error) = ManualDecision::of(&self.root).forget() {
                             tracing::warn!(%error, "files of a manual decision were not removed");
                         }
@@ -146,7 +147,7 @@ impl AdministratorChannel for HostAdministratorChannel {
                     _ => {}
                 }
             }
-            ExecutorNotice::Ignored(words) => tracing::warn!("not believed: {words}"),
+            ExecutorNotice::Ignored(words) => tracing::warn!("ignoring an invalid object in the location: {words}"),
         }
     }
 }

@@ -108,7 +108,7 @@ pub async fn run_on_host(given: &NodeArguments, arguments: &[&str]) -> Result<()
         return Ok(());
     }
     let words = String::from_utf8_lossy(&output.stderr);
-    Err(HostRestoreError::Failed(format!("a unit could not be started on the host: {}", words.trim())))
+    Err(HostRestoreError::Failed(format!("a systemd unit could not be started on this master: {}", words.trim())))
 }
 
 async fn launch_unit(site: &RestoreHost, work: ExecutorKind, id: &RestoreId) -> Result<(), HostRestoreError> {
@@ -201,7 +201,7 @@ pub fn notify_ready() {
     let sent = std::os::unix::net::UnixDatagram::unbound()
         .and_then(|datagram| datagram.send_to(b"READY=1", Path::new(&socket)));
     if let Err(error) = sent {
-        tracing::warn!(%error, "systemd does not hear that the executor is ready");
+        tracing::warn!(%error, "systemd could not be notified that this service is ready");
     }
 }
 

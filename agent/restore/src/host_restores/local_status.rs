@@ -9,7 +9,7 @@ use lifeboat_crds::journal::Journal;
 use lifeboat_crds::mark::{Outcome, Reason, Verdict};
 use lifeboat_crds::order::RestoreId;
 use lifeboat_executor::{RestoreDirectory, find_restores, outage_of, read_journal};
-use lifeboat_protocol::{Ledger, Phase};
+use lifeboat_protocol::{JournalSummary, ProtocolPhase};
 use serde::Serialize;
 
 use super::HostRestoreError;
@@ -34,7 +34,7 @@ pub struct LocalRestoreStatus {
     pub phase: String,
     /// The same, where the journal could be read.
     #[serde(skip)]
-    pub step: Option<Phase>,
+    pub step: Option<ProtocolPhase>,
     /// Revision that the restored cluster served first.
     #[serde(skip)]
     pub revision: Option<i64>,
@@ -112,9 +112,9 @@ pub fn only_open(site: &RestoreHost, wanted: Option<&RestoreId>) -> Result<Local
     match (open.pop(), open.is_empty()) {
         (Some(only), true) => Ok(only),
         (None, _) => Err(HostRestoreError::Refused("no such restore is under way on this master".to_owned())),
-        (Some(_), false) => {
-            Err(HostRestoreError::Refused("several restores are under way here: say which with --restore".to_owned()))
-        }
+        (Some(_), false) => Err(HostRestoreError::Refused(
+            "several restores are under way on this master: choose one with --restore".to_owned(),
+        )),
     }
 }
 
@@ -125,7 +125,7 @@ pub fn read_local_status(directory: &RestoreDirectory, id: &RestoreId) -> Result
     let (mut outage_seconds, mut step, mut revision) = (None, None, None);
     let (phase, outcome, why) = match read_journal(&directory.journal())? {
         Some(Ok(Journal::Entries { entries, good: _ })) => {
-            let ledger = Ledger::sum(&entries);
+            let ledger = JournalSummary::sum(&entries);
             let outcome = ledger.ended;
             step = Some(ledger.phase());
             revision = ledger.served.map(|served| served.revision);
@@ -173,17 +173,17 @@ fn words_of(reason: Reason, directory: &RestoreDirectory) -> String {
     }
 }
 
-fn what_is_left(ledger: &Ledger) -> String {
+fn what_is_left(ledger: &JournalSummary) -> String {
     match (ledger.left_down, ledger.no_old_data && ledger.quiesced_at.is_some()) {
         (Some(down), _) => format!("; the old data is back, but {down}"),
-        (None, true) => {
-            "; this master had no data to go back to, so its control plane stays off until another restore".to_owned()
-        }
+        (None, true) => "; this master had no data to go back to, so its control plane stays down until another \
+                         restore succeeds"
+            .to_owned(),
         (None, false) => String::new(),
     }
 }
 
-fn phase_of(ledger: &Ledger) -> String {
+fn phase_of(ledger: &JournalSummary) -> String {
     let words = phase_words(ledger.phase());
     match ledger.left_down.filter(|_| ledger.ended == Some(Outcome::Committed)) {
         Some(program) => format!("{words}, but {program}"),
@@ -191,19 +191,19 @@ fn phase_of(ledger: &Ledger) -> String {
     }
 }
 
-const fn phase_words(phase: Phase) -> &'static str {
+const fn phase_words(phase: ProtocolPhase) -> &'static str {
     match phase {
-        Phase::Staging => "staging; etcd serves",
-        Phase::Gathering => "staged; waits for the others, etcd serves",
-        Phase::Stopping => "stopping",
-        Phase::Exchanging => "putting the new data in place",
-        Phase::Serving => "the restored etcd runs alone, not decided",
-        Phase::InDoubt => "verified; the decision is not known here",
-        Phase::Leaving => "putting the old data back",
-        Phase::Obeying(Verdict::Commit) => "committed; starting everything",
-        Phase::Obeying(Verdict::Rollback) => "rolled back; putting the old data back",
-        Phase::Over(Outcome::Committed) => "restored",
-        Phase::Over(Outcome::RolledBack) => "not restored; the old data is in place",
+        ProtocolPhase::Staging => "staging the backup; etcd still serves",
+        ProtocolPhase::Gathering => "staged; waiting for the other masters, etcd still serves",
+        ProtocolPhase::Stopping => "stopping",
+        ProtocolPhase::Exchanging => "putting the new data in place",
+        ProtocolPhase::Serving => "the restored etcd runs without an API server; not committed yet",
+        ProtocolPhase::InDoubt => "verified; this master does not know yet whether to commit or roll back",
+        ProtocolPhase::Leaving => "putting the old data back",
+        ProtocolPhase::Obeying(Verdict::Commit) => "committed; starting the control plane",
+        ProtocolPhase::Obeying(Verdict::Rollback) => "rolled back; putting the old data back",
+        ProtocolPhase::Over(Outcome::Committed) => "restored",
+        ProtocolPhase::Over(Outcome::RolledBack) => "not restored; the old data is in place",
     }
 }
 
@@ -219,12 +219,14 @@ pub fn restore_to_resume(
 
 pub fn cleanup_obstacle(standing: Option<&LocalRestoreStatus>, location_lost: bool) -> Option<&'static str> {
     match standing {
-        None => Some("it was never sealed here"),
-        Some(standing) if standing.outcome.is_none() => Some("it is not over: what it keeps may be needed yet"),
+        None => Some("this master never joined it"),
+        Some(standing) if standing.outcome.is_none() => {
+            Some("it has not finished, and the data that it keeps may still be needed")
+        }
         Some(standing) if standing.owes && !location_lost => Some(
-            "it has ended here, but the outcome is not written to its location yet: until then the other masters \
-             cannot learn it, and no new restore can start there. Wait for the location; if it is lost for good, \
-             repeat this command with --location-lost",
+            "it has ended on this master, but the outcome is not written to its location yet. Until it is, the other \
+             masters cannot learn it, and no new restore can start there. Wait until the location is reachable; if it \
+             is lost for good, repeat this command with --location-lost",
         ),
         Some(_) => None,
     }

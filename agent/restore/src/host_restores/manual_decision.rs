@@ -10,8 +10,8 @@ use lifeboat_crds::journal::{Journal, decode};
 use lifeboat_crds::mac::open_decision;
 use lifeboat_executor::SealedOrder;
 use lifeboat_master::host::crashsafe::{self, FileWriteError};
-use lifeboat_protocol::manual_decision::{JournalJudgement, ManualVerdict, judge};
-use lifeboat_protocol::{Ledger, Terms};
+use lifeboat_protocol::manual_decision::{JournalJudgement, ManualVerdict, judge_journals};
+use lifeboat_protocol::{JournalSummary, OrderTerms};
 use serde_json::Value;
 
 use super::HostRestoreError;
@@ -85,7 +85,7 @@ impl ManualDecision {
                 false => None,
             });
         }
-        Ok(judge(&journals))
+        Ok(judge_journals(&journals))
     }
 }
 
@@ -104,12 +104,17 @@ fn word_of_decision(sealed: &SealedOrder, path: &Path, bytes: &[u8]) -> Result<M
     Ok(ManualVerdict::decision(decision.map_err(unusable(path))?.verdict))
 }
 
-fn ledger_of(sealed: &SealedOrder, node: &NodeName, path: &Path, bytes: &[u8]) -> Result<Ledger, HostRestoreError> {
-    let terms = Terms::of(&sealed.order, &sealed.digest, node)
+fn ledger_of(
+    sealed: &SealedOrder,
+    node: &NodeName,
+    path: &Path,
+    bytes: &[u8],
+) -> Result<JournalSummary, HostRestoreError> {
+    let terms = OrderTerms::of(&sealed.order, &sealed.digest, node)
         .map_err(|_| HostRestoreError::Refused(format!("{node} is no member of this restore")))?;
     match decode(bytes).map_err(unusable(path))? {
-        Journal::Entries { entries, good: _ } => Ledger::replay(&entries, &terms).map_err(unusable(path)),
-        ended @ Journal::EndedElsewhere { .. } => Ok(Ledger::from(&ended)),
+        Journal::Entries { entries, good: _ } => JournalSummary::replay(&entries, &terms).map_err(unusable(path)),
+        ended @ Journal::EndedElsewhere { .. } => Ok(JournalSummary::from(&ended)),
     }
 }
 

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use super::launch::program_of_host;
 
 /// For how long a store that does not answer is asked again: a busy one is not out of reach.
-const PATIENCE: Duration = Duration::from_secs(10);
+const RETRY_LOCATION_FOR: Duration = Duration::from_secs(10);
 /// Longest for one location: a dead file server gives no answer at all.
 const LOOK_LIMIT: Duration = Duration::from_secs(20);
 /// Longest for all of them, with the start of the program.
@@ -37,7 +37,8 @@ impl LocationPreflight {
         match (problem, own) {
             (Some(words), _) => Some(words.clone()),
             (None, Some(own)) if mark.as_deref() != Some(own) => Some(
-                "the directory there is another one than in the agent's pod: is it mounted on the host itself?"
+                "the directory on the master is not the one that the agent's pod sees: is it mounted on the master \
+                 itself?"
                     .to_owned(),
             ),
             (None, Some(_) | None) => None,
@@ -61,7 +62,7 @@ pub async fn preflight_locations(cluster: &str, files: &[PathBuf]) -> Vec<Locati
 async fn see(cluster: &str, file: &Path) -> Result<Option<String>, ArchiveError> {
     let file = LocationFile::read(file)?;
     let (store, location) = (file.open(&StoreKeyArguments::none()).await?, file.location());
-    let policy = RetryPolicy::until(PATIENCE);
+    let policy = RetryPolicy::until(RETRY_LOCATION_FOR);
     let cancel = CancellationToken::new();
     let question = || peek_mark(store.as_ref(), &location, cluster);
     Ok(retry("looking at the location", policy, &cancel, question).await?)
@@ -108,7 +109,7 @@ mod tests {
         let seen = preflight_locations("uid", &files).await;
         assert_eq!(seen[0], LocationPreflight { problem: None, mark: Some("0a1b".into()) });
         assert_eq!(seen[0].obstacle(Some("0a1b")), None);
-        assert!(seen[1].obstacle(Some("0a1b")).unwrap().contains("another one"));
+        assert!(seen[1].obstacle(Some("0a1b")).unwrap().contains("is not the one"));
         assert!(seen[2].obstacle(Some("0a1b")).unwrap().contains("/directories/nfs"));
         assert_eq!(std::fs::read_dir(&empty).unwrap().count(), 0, "it only looks");
     }

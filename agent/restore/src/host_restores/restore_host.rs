@@ -57,7 +57,7 @@ impl RestoreHost {
             return Ok(());
         }
         Err(HostRestoreError::Refused(format!(
-            "this cannot be done on masters of platform {} yet: see docs/how-to/kublr-by-hand.md",
+            "this is not supported on masters of platform {}: see docs/how-to/kublr-by-hand.md",
             self.node.discovery().platform.as_str()
         )))
     }
@@ -76,8 +76,8 @@ impl RestoreHost {
             return Ok(());
         }
         Err(HostRestoreError::Refused(format!(
-            "the kubelet looks for manifests in {told}, not in {given}: put them back there first and leave \
-             --manifest-dir out; the restore stops and starts the pods by itself",
+            "the kubelet looks for manifests in {told}, not in {given}: put them back there first and omit \
+             --manifest-dir; the restore stops and starts the pods by itself",
             told = told.display(),
             given = given.display(),
         )))

@@ -1,7 +1,7 @@
 //! What is under way on this master, or waits there, so that nothing else is begun meanwhile. Reads this host.
 
 use lifeboat_master::data_volume::layout::EtcdDirectories;
-use lifeboat_protocol::Phase;
+use lifeboat_protocol::ProtocolPhase;
 
 use super::HostRestoreError;
 use super::local_status::{LocalRestoreStatus, find_open, open_restores};
@@ -21,7 +21,9 @@ pub fn refuse_while_busy(place: &EtcdDirectories) -> Result<(), HostRestoreError
     refuse_while_something_waits(place)?;
     match find_open(&place.own_directory())? {
         None => Ok(()),
-        Some(id) => Err(HostRestoreError::Refused(format!("restore {id} of all masters is under way on this one"))),
+        Some(id) => Err(HostRestoreError::Refused(format!(
+            "restore {id} of all masters is under way on this master: see `lifeboat restore status`"
+        ))),
     }
 }
 
@@ -29,16 +31,16 @@ pub fn refuse_while_busy(place: &EtcdDirectories) -> Result<(), HostRestoreError
 pub fn refuse_while_order_waits(place: &EtcdDirectories) -> Result<(), HostRestoreError> {
     for status in open_restores(&place.own_directory())? {
         let LocalRestoreStatus { restore_id: id, step, is_running, .. } = status?;
-        if matches!(step, Some(Phase::Staging | Phase::Gathering)) {
+        if matches!(step, Some(ProtocolPhase::Staging | ProtocolPhase::Gathering)) {
             let way_out = if is_running {
                 ""
             } else {
-                "; no executor runs here, so start it after that with `lifeboat restore join --location FILE`, and it \
-                 ends"
+                "; its executor is not running on this master, so then run `lifeboat restore join --location FILE` to \
+                 let it process the cancellation"
             };
             return Err(HostRestoreError::Refused(format!(
-                "restore {id} of all masters waits here for the others, and would take this cluster down once they \
-                 come: end it first, with `lifeboat restore cancel`{way_out}"
+                "restore {id} of all masters is waiting on this master for the others, and would stop this cluster \
+                 once they join: cancel it first with `lifeboat restore cancel`{way_out}"
             )));
         }
     }

@@ -109,15 +109,15 @@ pub async fn wait_until_voting(
     loop {
         match node.client().await {
             Err(NodeError::Refused(words)) => {
-                return Err(HostRestoreError::Failed(format!(
-                    "whether the member votes again cannot be asked: {words}"
-                )));
+                return Err(HostRestoreError::Failed(format!("cannot check whether the member votes again: {words}")));
             }
             Ok(client) if is_voting(&client).await => return Ok(()),
             Ok(_) | Err(_) => {}
         }
-        wait_a_moment(deadline, cancel, || "etcd's pod has answered, and its member does not vote yet".to_owned())
-            .await?;
+        wait_a_moment(deadline, cancel, || {
+            "etcd's pod has answered the command, but the member does not vote yet".to_owned()
+        })
+        .await?;
     }
 }
 

@@ -1,6 +1,6 @@
 //! "Stop it, hold it, start it": etcd of this node while its member leaves and comes back, whoever keeps it running.
 
-use lifeboat_protocol::member::MemberEtcd;
+use lifeboat_protocol::member::EtcdProcessState;
 
 use super::placed_data::PlacedData;
 
@@ -13,7 +13,7 @@ pub trait EtcdControl {
     fn data(&self) -> &PlacedData;
 
     /// How it runs. One that something would start again is not stopped.
-    fn etcd(&self) -> Result<MemberEtcd, String>;
+    fn etcd(&self) -> Result<EtcdProcessState, String>;
 
     fn joins(&self, initial_cluster: &str) -> bool;
 

@@ -65,19 +65,19 @@ fn check(
     let why = if complaints.is_empty() { String::new() } else { format!(" ({})", complaints.join("; ")) };
     Err(match refusal {
         QuorumRefusal::TooFew { voters, quorum, others: _, healthy } => format!(
-            "{voters} voting members need {quorum} healthy ones besides this one to go on without it, and there {} \
-             {healthy}{why}: {}",
+            "{voters} voting members need {quorum} healthy ones besides this one to keep a quorum while it is away, \
+             and there {} {healthy}{why}: {}",
             if healthy == 1 { "is" } else { "are" },
             if quorum >= voters {
-                "so few members can never do it; restore all of them from a backup instead"
+                "with so few members that is never possible; restore all of them from a backup instead"
             } else {
                 "bring the others back first, or restore all of them from a backup"
             },
         ),
         QuorumRefusal::NotAll { others, healthy } => format!(
-            "{healthy} of the {others} other members are healthy{why}. That is enough to go on without this one, but \
-             not to take it back: etcd before 3.5.30 and 3.6.11 adds no member while another one is away. Bring that \
-             one back first, or remove it for good (`etcdctl member remove`)"
+            "{healthy} of the {others} other members are healthy{why}. That is enough to keep a quorum without this \
+             member, but not to add it again: etcd before 3.5.30 and 3.6.11 adds no member while another one is down. \
+             Bring that one back first, or remove it for good (`etcdctl member remove`)"
         ),
         QuorumRefusal::ChangeUnderWay => {
             let mut others = members.iter().filter(|member| Some(member.id) != own);
@@ -87,8 +87,8 @@ fn check(
                 (name, if member.is_learner { "is a learner" } else { "never started" })
             });
             format!(
-                "another member ({name}) {kind}: one change of the members at a time; wait until it is done, or remove \
-                 it"
+                "another member ({name}) {kind}, and etcd allows one change of the members at a time: wait until it \
+                 has joined, or remove it"
             )
         }
         QuorumRefusal::Silent | QuorumRefusal::Disagree | QuorumRefusal::Cancelled => refusal.to_string(),
@@ -116,16 +116,16 @@ pub fn check_alarms(cluster: &ClusterReport, own: Option<EtcdMemberId>) -> Resul
     let wanted = "then run `lifeboat etcd reinitialize` again";
     if raised("CORRUPT").next().is_some() {
         return Err(format!(
-            "etcd raised the alarm CORRUPT for this member and refuses every write until it is taken back, also the \
-             lock that keeps two members from leaving at once: stop the API server of this node, `etcdctl alarm \
+            "etcd raised the alarm CORRUPT for this member and refuses every write until it is cleared, including the \
+             lock that keeps two members from leaving at once: stop the API server on this master, run `etcdctl alarm \
              disarm`, {wanted}"
         ));
     }
     match raised("NOSPACE").next() {
         Some(member) => Err(format!(
-            "etcd raised the alarm NOSPACE for {} and refuses every write, also the lock that keeps two members from \
-             leaving at once: make room first (`etcdctl compact` to the newest revision, `etcdctl defrag` on each \
-             member, `etcdctl alarm disarm`), {wanted}",
+            "etcd raised the alarm NOSPACE for {} and refuses every write, including the lock that keeps two members \
+             from leaving at once: make room first (`etcdctl compact` to the newest revision, `etcdctl defrag` on \
+             each member, `etcdctl alarm disarm`), {wanted}",
             name_of(member)
         )),
         None => Ok(()),

@@ -6,7 +6,7 @@ use etcd_client::MemberAddOptions;
 use lifeboat_etcd::client::{EtcdEndpoint, MemberClient};
 use lifeboat_etcd::status::{EtcdMemberId, Member, fetch_member};
 use lifeboat_master::data_volume::layout::MemberAddress;
-use lifeboat_protocol::member::{ClusterSeen, MemberLock, OwnEntry, PeerHealth};
+use lifeboat_protocol::member::{MemberLock, ObservedPeers, OwnMembership, PeerHealth};
 
 use crate::member::decision::{ClusterReport, check_alarms, check_leaving, check_quorum, others_of, own_entry};
 use crate::member::quorum::{self, QuorumClient, RejoinLock, RejoinNonce};
@@ -18,7 +18,7 @@ const ASK_AGAIN: Duration = Duration::from_secs(2);
 #[derive(Clone, Debug, Default)]
 pub struct MembershipReport {
     members: Vec<Member>,
-    own: Option<OwnEntry>,
+    own: Option<OwnMembership>,
     others: Vec<PeerHealth>,
     agree: bool,
     pub db_size: u64,
@@ -30,7 +30,7 @@ impl MembershipReport {
         let entry = own_entry(&cluster.members, &own.peer_urls);
         let own_id = entry.map(|member| member.id);
         let others = others_of(&cluster, own_id);
-        let own = entry.map_or(OwnEntry::Absent, |member| OwnEntry::Listed {
+        let own = entry.map_or(OwnMembership::Absent, |member| OwnMembership::Listed {
             id: member.id,
             learner: member.is_learner,
             leads,
@@ -39,8 +39,8 @@ impl MembershipReport {
             Ok(())
         } else {
             Err(format!(
-                "the others are cluster {} now, and this began in {began_in}: were they restored? then restore this \
-                 master too",
+                "the other members now belong to cluster {}, but the re-initialisation began in cluster {began_in}: \
+                 were they restored? If so, restore this master too",
                 cluster.id
             ))
         };
@@ -52,17 +52,17 @@ impl MembershipReport {
         Self { members: cluster.members, own: Some(own), others, agree: is_agreed, db_size: cluster.db_size, complaint }
     }
 
-    pub fn seen(&self) -> ClusterSeen<'_> {
+    pub fn seen(&self) -> ObservedPeers<'_> {
         match self.own {
-            Some(own) => ClusterSeen::Answers { agree: self.agree, own, others: &self.others },
-            None => ClusterSeen::Silent,
+            Some(own) => ObservedPeers::Answers { agree: self.agree, own, others: &self.others },
+            None => ObservedPeers::Silent,
         }
     }
 
     pub fn entry(&self) -> Option<(EtcdMemberId, bool)> {
         match self.own? {
-            OwnEntry::Listed { id, learner, leads: _ } => Some((id, learner)),
-            OwnEntry::Absent => None,
+            OwnMembership::Listed { id, learner, leads: _ } => Some((id, learner)),
+            OwnMembership::Absent => None,
         }
     }
 
@@ -191,6 +191,6 @@ mod tests {
         cluster.others[0].complaint = Some("no answer".to_owned());
         let sick = MembershipReport::of(cluster, &began_in, &own, false, false);
         assert!(sick.agree && !sick.others[0].healthy && sick.complaint.unwrap().contains("m2: no answer"));
-        assert!(matches!(MembershipReport::default().seen(), ClusterSeen::Silent));
+        assert!(matches!(MembershipReport::default().seen(), ObservedPeers::Silent));
     }
 }

@@ -77,7 +77,7 @@ impl QuorumClient {
                     .to_owned(),
             );
         }
-        Err(format!("no other member answers with a quorum behind it: {}", complaints.join("; ")))
+        Err(format!("no other member answers and has a quorum: {}", complaints.join("; ")))
     }
 
     async fn linearizable(&self, url: &str) -> Result<(MemberClient, MemberStatus), EtcdError> {
@@ -149,12 +149,12 @@ impl QuorumClient {
 
     /// The size of a member's database, if it is healthy in the same cluster under the same leader.
     async fn examine(&self, member: &Member, seen: &MemberStatus) -> Result<u64, String> {
-        let mut words = "it tells no client URL".to_owned();
+        let mut words = "it advertises no client URL".to_owned();
         for url in &member.client_urls {
             match self.linearizable(url).await {
                 Ok((_, status)) if status.member_id != member.id => words = format!("{url} answers as another member"),
                 Ok((_, status)) if status.cluster_id != seen.cluster_id => {
-                    words = "it is of another cluster".to_owned()
+                    words = "it belongs to another cluster".to_owned()
                 }
                 Ok((_, status)) if status.leader_id != seen.leader_id => words = "it sees another leader".to_owned(),
                 Ok((_, status)) if status.own_alarms().any(|alarm| alarm == "CORRUPT") => {

@@ -18,8 +18,8 @@ use lifeboat_master::host::crashsafe;
 use lifeboat_master::node::NodeArguments;
 use lifeboat_process::logging::{LogArguments, start_logging};
 use lifeboat_protocol::member::{
-    MemberDirectoryState, MemberEffect, MemberEtcd, MemberHost, MemberLedger, MemberLock, MemberNext, MemberSeen,
-    decide_member,
+    EtcdProcessState, MemberDirectoryState, MemberEffect, MemberHostState, MemberJournalSummary, MemberLock,
+    MemberStep, ObservedMemberRun, decide_member,
 };
 use tokio_util::sync::CancellationToken;
 
@@ -47,7 +47,7 @@ const PREPARE_WITHIN: Duration = Duration::from_secs(15 * 60);
 /// Flags of `restore run-member`.
 #[derive(Debug, clap::Args)]
 pub struct RunMemberArguments {
-    /// The run that was begun here.
+    /// ID of the re-initialisation that was started on this master.
     #[arg(long, value_name = "ID")]
     restore: RestoreId,
     #[command(flatten)]
@@ -63,7 +63,9 @@ pub async fn run(arguments: RunMemberArguments, cancel: &CancellationToken) -> R
     let data = PlacedData::of(&site.place, &id);
     let directory = data.directory.clone();
     let asked = directory.asked()?;
-    let asked = asked.ok_or_else(|| HostRestoreError::Refused(format!("no run {id} was begun on this master")))?;
+    let asked = asked.ok_or_else(|| {
+        HostRestoreError::Refused(format!("no re-initialisation with ID {id} was started on this master"))
+    })?;
     let journal = JournalFile::open(&directory.journal(), &directory.lock())?;
     notify_ready();
     if directory.end()?.is_none() {
@@ -89,7 +91,7 @@ pub struct MemberRun<'s, C> {
     own: EtcdEndpoint,
     others: MembershipClient,
     journal: JournalFile<MemberRecord>,
-    ledger: MemberLedger,
+    ledger: MemberJournalSummary,
     /// Time that the run had taken when this executor began, and when that was.
     spent: (Duration, Instant),
     stopped: Option<Instant>,
@@ -103,7 +105,7 @@ pub struct MemberRun<'s, C> {
 struct MemberObservation {
     sight: MembershipReport,
     lock: MemberLock,
-    host: MemberHost,
+    host: MemberHostState,
     called_off: Option<String>,
 }
 
@@ -173,17 +175,17 @@ impl<'s, C: EtcdControl> MemberRun<'s, C> {
             };
             let next = decide_member(&self.seen(&look));
             match next {
-                MemberNext::Record(record) => {
+                MemberStep::Record(record) => {
                     if record == (MemberRecord::Ended { outcome: Outcome::RolledBack }) {
                         self.remember(&look.why())?;
                     }
                     self.record(record)?;
                 }
-                MemberNext::Refuse(_) => {
+                MemberStep::Refuse(_) => {
                     self.remember(&look.why())?;
                     self.record(MemberRecord::Ended { outcome: Outcome::RolledBack })?;
                 }
-                MemberNext::Carry(effect) => {
+                MemberStep::Carry(effect) => {
                     self.tell(doing(effect).to_owned());
                     crash_point(format_args!("Before({})", name(effect)));
                     match self.carry(effect, &look).await {
@@ -191,12 +193,12 @@ impl<'s, C: EtcdControl> MemberRun<'s, C> {
                         Err(words) => self.trouble(words).await,
                     }
                 }
-                MemberNext::Wait(wait) => {
+                MemberStep::Wait(wait) => {
                     let more = look.sight.complaint.map(|words| format!(" ({words})")).unwrap_or_default();
                     self.tell(format!("{wait}{more}"));
                     tokio::time::sleep(LOOK_AGAIN).await;
                 }
-                MemberNext::Rest(outcome) => return Ok(Some(outcome)),
+                MemberStep::Rest(outcome) => return Ok(Some(outcome)),
             }
         }
         Ok(None)
@@ -239,10 +241,10 @@ impl<'s, C: EtcdControl> MemberRun<'s, C> {
     async fn look(&mut self) -> Result<MemberObservation, String> {
         let etcd = self.control.etcd()?;
         self.stopped = match etcd {
-            MemberEtcd::Runs => None,
-            MemberEtcd::Stopped => self.stopped.or_else(|| Some(Instant::now())),
+            EtcdProcessState::Runs => None,
+            EtcdProcessState::Stopped => self.stopped.or_else(|| Some(Instant::now())),
         };
-        let may_lead = self.ledger.begun.is_some() && !self.ledger.removing && etcd == MemberEtcd::Runs;
+        let may_lead = self.ledger.begun.is_some() && !self.ledger.removing && etcd == EtcdProcessState::Runs;
         let leads = may_lead && !self.handed_on && self.leads().await;
         let mut sight = self.others.look(&self.asked.cluster_id, leads, self.ledger.removing).await;
         for _ in 1..ASKED {
@@ -255,7 +257,7 @@ impl<'s, C: EtcdControl> MemberRun<'s, C> {
         let lock = if sight.complaint.is_none() { self.others.lock().await } else { MemberLock::Free };
         let placed = self.control.data().member().map_err(|error| error.to_string())?;
         let initial_cluster = sight.initial_cluster(self.name());
-        let host = MemberHost {
+        let host = MemberHostState {
             etcd,
             placed,
             manifest_joins: initial_cluster.is_some_and(|list| self.control.joins(&list)),
@@ -266,8 +268,8 @@ impl<'s, C: EtcdControl> MemberRun<'s, C> {
         Ok(MemberObservation { sight, lock, host, called_off })
     }
 
-    fn seen<'a>(&self, look: &'a MemberObservation) -> MemberSeen<'a> {
-        MemberSeen {
+    fn seen<'a>(&self, look: &'a MemberObservation) -> ObservedMemberRun<'a> {
+        ObservedMemberRun {
             journal: self.ledger,
             cluster: look.sight.seen(),
             lock: look.lock,
@@ -286,10 +288,15 @@ impl<'s, C: EtcdControl> MemberRun<'s, C> {
         status.is_ok_and(|status| status.is_leader() && status.cluster_id.to_string() == self.asked.cluster_id)
     }
 
-    async fn compare(&self, sight: &MembershipReport, etcd: MemberEtcd, placed: MemberDirectoryState) -> Option<bool> {
+    async fn compare(
+        &self,
+        sight: &MembershipReport,
+        etcd: EtcdProcessState,
+        placed: MemberDirectoryState,
+    ) -> Option<bool> {
         let is_new = self.ledger.started.is_some() && placed == MemberDirectoryState::Of(self.ledger.started?);
         let (_, is_learner) = sight.entry()?;
-        if !is_new || is_learner || self.ledger.rejoined || etcd == MemberEtcd::Stopped {
+        if !is_new || is_learner || self.ledger.rejoined || etcd == EtcdProcessState::Stopped {
             return None;
         }
         self.others.is_equal(&self.own_client().await?).await
@@ -307,7 +314,7 @@ impl<'s, C: EtcdControl> MemberRun<'s, C> {
             found => found.map_err(|error| error.to_string())?,
         };
         if let Some(id) = open {
-            return Ok(Some(format!("restore {id} of all masters is under way here")));
+            return Ok(Some(format!("restore {id} of all masters is under way on this master")));
         }
         if !C::WAITS_FOR_TURN && lock == MemberLock::Other {
             return Ok(Some(format!(
@@ -317,8 +324,7 @@ impl<'s, C: EtcdControl> MemberRun<'s, C> {
         }
         let trouble = self.progress.trouble.as_ref().unwrap_or(&self.progress.doing);
         let is_late = self.elapsed() > PREPARE_WITHIN;
-        Ok(is_late
-            .then(|| format!("it could not be begun within {} minutes: {trouble}", PREPARE_WITHIN.as_secs() / 60)))
+        Ok(is_late.then(|| format!("it could not start within {} minutes: {trouble}", PREPARE_WITHIN.as_secs() / 60)))
     }
 
     async fn carry(&mut self, effect: MemberEffect, look: &MemberObservation) -> Result<(), String> {
@@ -346,7 +352,7 @@ impl<'s, C: EtcdControl> MemberRun<'s, C> {
             MemberEffect::MoveAside => self.control.data().move_aside().map_err(|error| error.to_string()),
             MemberEffect::WriteManifest => {
                 let list = look.sight.initial_cluster(self.name());
-                self.control.set_members(&list.ok_or("the members are not known")?)
+                self.control.set_members(&list.ok_or("the list of etcd members is not known")?)
             }
             MemberEffect::Start => {
                 self.joining = Instant::now();
@@ -403,18 +409,18 @@ impl<'s, C: EtcdControl> MemberRun<'s, C> {
 
 const fn doing(effect: MemberEffect) -> &'static str {
     match effect {
-        MemberEffect::TakeLock => "asks for the lock that keeps two members from leaving at once",
-        MemberEffect::DropLock => "gives the lock back",
-        MemberEffect::TakeSnapshot => "takes a snapshot of the cluster, and proves it",
-        MemberEffect::MoveLeader => "hands the lead on to another member",
-        MemberEffect::Stop => "stops etcd of this master",
-        MemberEffect::StartOld => "starts the old data again",
-        MemberEffect::Remove(_) => "removes the member from the cluster",
-        MemberEffect::AddLearner => "adds it again, as a learner",
-        MemberEffect::MoveAside => "moves its old data aside",
-        MemberEffect::WriteManifest => "has etcd join all members",
-        MemberEffect::Start => "starts etcd, which gets its data from the others",
-        MemberEffect::Promote(_) => "makes it a voter as soon as it has caught up",
+        MemberEffect::TakeLock => "taking the lock that keeps two members from leaving at once",
+        MemberEffect::DropLock => "releasing the lock",
+        MemberEffect::TakeSnapshot => "taking and verifying a snapshot of the cluster",
+        MemberEffect::MoveLeader => "moving the leadership to another member",
+        MemberEffect::Stop => "stopping etcd on this master",
+        MemberEffect::StartOld => "starting etcd with the old data again",
+        MemberEffect::Remove(_) => "removing the member from the cluster",
+        MemberEffect::AddLearner => "adding the member again, as a learner",
+        MemberEffect::MoveAside => "moving the old data aside",
+        MemberEffect::WriteManifest => "configuring etcd to join the existing members",
+        MemberEffect::Start => "starting etcd, which copies the data from the other members",
+        MemberEffect::Promote(_) => "promoting the member to a voter once it has caught up",
     }
 }
 

@@ -8,20 +8,20 @@ use lifeboat_master::control_plane::processes::{RunningPrograms, end_on_thread};
 use lifeboat_master::control_plane::services::ServiceManager;
 use lifeboat_master::data_volume::layout::PRIVATE;
 use lifeboat_master::host::crashsafe;
-use lifeboat_protocol::member::{MemberDirectoryState, MemberEtcd};
-use lifeboat_protocol::next::EtcdClients;
+use lifeboat_protocol::member::{EtcdProcessState, MemberDirectoryState};
+use lifeboat_protocol::next_step::EtcdClients;
 
 use super::control::EtcdControl;
 use super::manifest::{joining_manifest, with_existing_cluster_state};
 use super::placed_data::PlacedData;
 use crate::host_control::programs::ProgramFinder;
-use crate::host_control::static_pods::START_PATIENCE;
+use crate::host_control::static_pods::KUBELET_STARTS_WITHIN;
 use crate::host_restores::restore_host::RestoreHost;
 
 /// An API server drains its connections for half a minute; one that does not listen any more serves nobody.
-const CLIENT_PATIENCE: Duration = Duration::from_secs(40);
+const REJOIN_CLIENT_STOP_GRACE: Duration = Duration::from_secs(40);
 /// etcd ends within a second or two.
-const ETCD_PATIENCE: Duration = Duration::from_secs(15);
+const REJOIN_ETCD_STOP_GRACE: Duration = Duration::from_secs(15);
 
 pub struct StaticPodControl {
     data: PlacedData,
@@ -45,7 +45,7 @@ impl StaticPodControl {
     }
 
     async fn wait_until(&self, is_there: impl Fn(&RunningPrograms) -> bool + Send) -> Result<bool, String> {
-        self.programs.wait_until(START_PATIENCE, move |running| Ok(is_there(running))).await.map_err(words)
+        self.programs.wait_until(KUBELET_STARTS_WITHIN, move |running| Ok(is_there(running))).await.map_err(words)
     }
 }
 
@@ -56,10 +56,10 @@ impl EtcdControl for StaticPodControl {
         &self.data
     }
 
-    fn etcd(&self) -> Result<MemberEtcd, String> {
+    fn etcd(&self) -> Result<EtcdProcessState, String> {
         let is_followed = self.pods.followed().map_err(words)?.etcd;
         let runs = is_followed || !self.programs.look().map_err(words)?.etcd.is_empty();
-        Ok(if runs { MemberEtcd::Runs } else { MemberEtcd::Stopped })
+        Ok(if runs { EtcdProcessState::Runs } else { EtcdProcessState::Stopped })
     }
 
     fn joins(&self, initial_cluster: &str) -> bool {
@@ -83,8 +83,8 @@ impl EtcdControl for StaticPodControl {
         }
         self.pods.hold().map_err(words)?;
         let clients = self.programs.look().map_err(words)?.clients.into_values().flatten().collect();
-        end_on_thread(clients, CLIENT_PATIENCE, Some(self.programs.api_server)).await?;
-        end_on_thread(self.programs.look().map_err(words)?.etcd, ETCD_PATIENCE, None).await
+        end_on_thread(clients, REJOIN_CLIENT_STOP_GRACE, Some(self.programs.api_server)).await?;
+        end_on_thread(self.programs.look().map_err(words)?.etcd, REJOIN_ETCD_STOP_GRACE, None).await
     }
 
     /// An API server on a learner would only fail, and be started ever more seldom.
@@ -158,11 +158,11 @@ mod tests {
             data,
         };
         let before = std::fs::read_to_string(&followed).unwrap();
-        assert_eq!(host.etcd().unwrap(), MemberEtcd::Runs, "the kubelet would start it");
+        assert_eq!(host.etcd().unwrap(), EtcdProcessState::Runs, "the kubelet would start it");
         host.pods.save().unwrap();
         host.pods.hold().unwrap();
         assert!(!followed.exists());
-        assert_eq!(host.etcd().unwrap(), MemberEtcd::Stopped);
+        assert_eq!(host.etcd().unwrap(), EtcdProcessState::Stopped);
         std::fs::remove_dir_all(host.data.place.member()).unwrap();
         // Nothing follows manifests here, so nothing starts.
         let _ = tokio::time::timeout(Duration::from_millis(300), host.put_back()).await;

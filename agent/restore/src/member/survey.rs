@@ -19,9 +19,9 @@ use crate::member::decision::{ClusterReport, PeerHealthReport, check_alarms, che
 use crate::member::quorum::{QuorumClient, find_endpoints};
 
 /// What to do where no other member is heard, which need not mean that they are down.
-const UNHEARD: &str = "No other member answers this host; it may not know their names (write all members into \
-                       /etc/hosts), or have no network. `lifeboat etcd status` on another master says whether they \
-                       serve; where all others do, give the command anyway with --no-quorum-check";
+const UNHEARD: &str = "No other member answers this master; it may be unable to resolve their names (add all members \
+                       to /etc/hosts), or have no network. Run `lifeboat etcd status` on another master to see \
+                       whether they serve; if all the others do, repeat this command with --no-quorum-check";
 
 #[derive(Debug)]
 pub struct MemberSurvey {
@@ -56,8 +56,8 @@ pub async fn survey_member(node: &LocalMaster, place: &EtcdDirectories, known: V
     let unable = match (node.reads_control_files(), is_held) {
         (true, _) => None,
         (false, true) => Some(
-            "lifeboat-guard holds this master (`lifeboat etcd status` says why): `lifeboat etcd-pod install --endpoint \
-             https://OTHER-MASTER:2379` comes first"
+            "lifeboat-guard holds this master (`lifeboat etcd status` says why): run `lifeboat etcd-pod install \
+             --endpoint https://OTHER-MASTER:2379` first"
                 .to_owned(),
         ),
         // The others would go on without this member, and nothing would start it again.
@@ -82,7 +82,9 @@ pub async fn survey_member(node: &LocalMaster, place: &EtcdDirectories, known: V
 }
 
 fn try_manifest(node: &LocalMaster) -> Option<String> {
-    let Some(path) = &node.discovery().manifest else { return Some("no manifest starts etcd here".to_owned()) };
+    let Some(path) = &node.discovery().manifest else {
+        return Some("no static pod manifest on this master starts etcd".to_owned());
+    };
     let read = std::fs::read_to_string(node.options.root.resolve(path));
     read.map_err(|error| format!("{}: {error}", path.display())).and_then(|text| joining_manifest(&text, "m=u")).err()
 }
@@ -116,8 +118,8 @@ impl MemberSurvey {
                     cluster.members.iter().find(|member| member.name == place.own.name && Some(member.id) != own);
                 if let Some(Member { id, peer_urls, .. }) = namesake {
                     let words = format!(
-                        "etcd lists {} as {id} at {}, and its manifest says {}: remove that member first (`etcdctl \
-                         member remove {id}`)",
+                        "etcd lists {} as member {id} with peer URL {}, but its manifest says {}: remove that member \
+                         first (`etcdctl member remove {id}`)",
                         place.own.name,
                         peer_urls.join(", "),
                         place.own.peer_urls.join(", ")
@@ -137,7 +139,8 @@ impl MemberSurvey {
             }
         }
         if own.is_some() && self.serves() {
-            let words = "this member answers, votes and follows the leader: is it the one that you mean?";
+            let words = "this member answers, votes and follows the leader: check that it is the one you want to \
+                         re-initialise";
             find(FindingKind::MemberServes, words);
         }
         findings

@@ -66,7 +66,7 @@ async fn count(
     let (marks, baseline) = read.await.map_err(|error| error.to_string())??;
     let doubt = doubt_of(&marks, &manifest.cluster.uid, is_signed);
     if baseline.is_empty() {
-        return Err("there is no Kubernetes in the backup".to_owned());
+        return Err("the backup holds no Kubernetes objects".to_owned());
     }
     let mut comparison = baseline.compare();
     // One moment, over all pages.
@@ -102,12 +102,12 @@ fn doubt_of(marks: &ClusterEvidence, cluster: &str, is_signed: bool) -> Option<F
     }
     let uids = marks.uids.iter().cloned().collect::<Vec<_>>().join(", ");
     Some(if uids.is_empty() {
-        let words = "cannot tell which cluster the backup's data belongs to, because its objects are encrypted at \
-                     rest, and no key that is known here signed its manifest, so the cluster named there is not proven";
+        let words = "cannot tell which cluster the backup's data belongs to: its objects are encrypted at rest, and \
+                     its manifest.json, which names a cluster, is not signed by a known key";
         Finding::new(FindingKind::NotCompared, format!("{words} {cluster}"))
     } else {
         let words =
-            format!("the backup's data is of cluster {uids}, and its manifest says {cluster}: use another backup");
+            format!("the backup's data is of cluster {uids}, but its manifest.json says {cluster}: use another backup");
         Finding::new(FindingKind::OtherCluster, words)
     })
 }

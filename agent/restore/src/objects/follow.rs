@@ -212,7 +212,7 @@ impl RestoreFollower {
             Err(error) => {
                 let words = error.to_string();
                 if self.trouble.as_ref() != Some(&words) {
-                    tracing::warn!(error = words, "a restore is followed later");
+                    tracing::warn!(error = words, "the agent could not check on restores; it will try again");
                     self.trouble = Some(words);
                 }
                 true
@@ -322,7 +322,7 @@ impl RestoreFollower {
                     if self.refused.as_ref() != Some(&words) {
                         tracing::warn!(
                             location = %path.display(),
-                            "a restore was ordered, and this master does not join it: {words}"
+                            "a restore was started, but this master cannot join it: {words}"
                         );
                         self.refused = Some(words);
                     }
@@ -390,7 +390,7 @@ impl RestoreFollower {
                 self.restorer.start_executor(site, request, &locations).await
             }
             SealOutcome::Ignored(found, reason) => {
-                tracing::info!(restore_id = %found, %reason, "this master takes no part");
+                tracing::info!(restore_id = %found, %reason, "this master does not take part in the restore");
                 Ok(())
             }
             // The author writes it in this moment, or another one took its place.

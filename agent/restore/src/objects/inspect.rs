@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::changes::SnapshotChanges;
 use super::comparing::{ComparedSnapshot, count_changes};
-use super::{PATIENCE, PlannedRequest, RestoreAgent, RestoreTaskError};
+use super::{MANIFEST_READ_TIMEOUT, PlannedRequest, RestoreAgent, RestoreTaskError};
 use crate::cluster::findings::{InspectionFacts, RequestForm, plan_findings, plan_report, refused_safety};
 use crate::cluster::safety::{find_refusal_of_etcd, find_refusal_of_location};
 use crate::host_restores::HostRestoreError;
@@ -131,7 +131,8 @@ impl RestoreAgent {
             .parse()
             .map_err(|error: lifeboat_crds::identifier::InvalidBackupId| refused(error.to_string()))?;
         let known = self.keyring.current().await.known;
-        let manifests = ClusterManifests { store: store.as_ref(), cluster, known: &known, patience: PATIENCE, cancel };
+        let manifests =
+            ClusterManifests { store: store.as_ref(), cluster, known: &known, patience: MANIFEST_READ_TIMEOUT, cancel };
         manifests.fetch(&id).await.map_err(|error| refused(error.to_string()))
     }
 
@@ -179,7 +180,8 @@ fn needs_api(location: &EtcdBackupLocation, is_set: impl Fn(&str) -> bool) -> Op
         ));
     }
     (bucket.credentials_secret_ref().is_none() && bucket.pod_identity().iter().any(|name| is_set(name))).then(|| {
-        "the keys of the store come by web identity, from the API server: name a Secret in credentialsSecretRef"
+        "the store's credentials come from web identity, which needs the API server, and that is down during a \
+         restore: name a Secret in credentialsSecretRef"
             .to_owned()
     })
 }

@@ -13,6 +13,7 @@ use lifeboat_master::data_volume::command_result::CommandOutcome;
 use lifeboat_master::data_volume::layout::EtcdDirectories;
 use lifeboat_master::data_volume::member_run::MemberRunDirectory;
 use lifeboat_master::node::LocalMaster;
+use lifeboat_protocol::member::CATCH_UP;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -22,8 +23,6 @@ use crate::member::command::{answer_to_command, forget_answer, is_given, wait_un
 use crate::member::survey::survey_member;
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// Within which a member votes after another pod than Lifeboat's has answered.
-const VOTES_WITHIN: Duration = Duration::from_secs(30 * 60);
 
 fn is_approved(namespace: &str, restore: &EtcdRestore, plan: &RestorePlan) -> bool {
     let name = restore.metadata.name.as_deref().unwrap_or_default();
@@ -82,7 +81,8 @@ impl RestoreAgent {
             match begin_member_run(&site, &id, asker, known).await {
                 // Who follows what is begun here starts its executor again.
                 Err(error) if directory.asked().is_ok_and(|asked| asked.is_some()) => {
-                    tracing::warn!(%error, "it is begun, and goes on");
+                    tracing::warn!(%error, "the re-initialisation is recorded, but its executor could not be \
+                                            started; the agent will try again");
                     directory
                 }
                 begun => begun?,
@@ -92,7 +92,7 @@ impl RestoreAgent {
             match directory.end() {
                 Ok(Some(end)) => return Ok(end),
                 Ok(None) => {}
-                Err(error) => tracing::warn!(%error, "whether it is over cannot be told"),
+                Err(error) => tracing::warn!(%error, "cannot tell whether the re-initialisation has finished"),
             }
             rest(cancel).await?;
         }
@@ -142,9 +142,7 @@ impl RestoreAgent {
                 CommandOutcome::Done => true,
                 CommandOutcome::Refused | CommandOutcome::Failed | CommandOutcome::Running => false,
                 // Nothing else tells what another pod's words mean.
-                CommandOutcome::Answered => {
-                    wait_until_voting(node, Instant::now() + VOTES_WITHIN, cancel).await.is_ok()
-                }
+                CommandOutcome::Answered => wait_until_voting(node, Instant::now() + CATCH_UP, cancel).await.is_ok(),
             };
             if cancel.is_cancelled() {
                 return Err(stopped());
@@ -163,12 +161,16 @@ fn check_approval(directory: &MemberRunDirectory, is_approved: bool) -> Result<(
     }
     Err(RestoreTaskError::Because(
         Reason::ApprovalMismatch,
-        "spec.approval is not the code of this plan, or it has blockers: nothing is begun".to_owned(),
+        "spec.approval is not the code of this plan, or the plan has blockers: the re-initialisation was not started"
+            .to_owned(),
     ))
 }
 
 fn stopped() -> RestoreTaskError {
-    RestoreTaskError::Because(Reason::Interrupted, format!("nobody waits for it any more ({})", Timestamp::now()))
+    RestoreTaskError::Because(
+        Reason::Interrupted,
+        format!("the agent stopped waiting for the re-initialisation ({})", Timestamp::now()),
+    )
 }
 
 async fn rest(cancel: &CancellationToken) -> Result<(), RestoreTaskError> {

@@ -80,15 +80,17 @@ impl RestoreAgent {
             Ok(sealed) if sealed != restore_id => {
                 return Err(RestoreTaskError::Because(
                     Reason::AnotherRestoreActive,
-                    format!("restore {sealed} took the slot: this one is not begun"),
+                    format!("restore {sealed} started first, so this one was not started"),
                 ));
             }
             Ok(_) => {
                 if let Err(error) = self.start_executor(&site, request, &locations).await {
-                    tracing::warn!(%error, "the executor is started later");
+                    tracing::warn!(%error, "the executor could not be started; the agent will try again");
                 }
             }
-            Err(error) => tracing::warn!(%error, "the order is sealed here later"),
+            Err(error) => {
+                tracing::warn!(%error, "the order could not be saved on this master; the agent will try again")
+            }
         }
         Ok(report(&directory.read_order_alone().unwrap_or(draft.order)))
     }

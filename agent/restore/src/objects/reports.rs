@@ -9,7 +9,7 @@ use lifeboat_crds::order::Order;
 use lifeboat_crds::restore::NodeProgress;
 use lifeboat_crds::{NodeName, Time, whole_seconds};
 use lifeboat_executor::RestoreDirectory;
-use lifeboat_protocol::Phase;
+use lifeboat_protocol::ProtocolPhase;
 
 use crate::cluster::plan::NAMESPACE as HOST;
 use crate::cluster::request::read_request;
@@ -38,18 +38,18 @@ pub fn progress_at(
 }
 
 /// The step that people count by (docs/restore-protocol.md).
-const fn step_of(phase: Phase) -> &'static str {
+const fn step_of(phase: ProtocolPhase) -> &'static str {
     match phase {
-        Phase::Staging => "1/10 Stage",
-        Phase::Gathering => "2/10 Safety",
-        Phase::Stopping => "3/10 Quiesce",
-        Phase::Exchanging => "4/10 Prepare",
-        Phase::Serving => "5/10 Serve",
-        Phase::InDoubt => "6/10 Verify",
-        Phase::Obeying(Verdict::Commit) => "8/10 Release",
-        Phase::Over(Outcome::Committed) => "10/10 Complete",
-        Phase::Leaving | Phase::Obeying(Verdict::Rollback) => "Rollback",
-        Phase::Over(Outcome::RolledBack) => "RolledBack",
+        ProtocolPhase::Staging => "1/10 Stage",
+        ProtocolPhase::Gathering => "2/10 Safety",
+        ProtocolPhase::Stopping => "3/10 Quiesce",
+        ProtocolPhase::Exchanging => "4/10 Prepare",
+        ProtocolPhase::Serving => "5/10 Serve",
+        ProtocolPhase::InDoubt => "6/10 Verify",
+        ProtocolPhase::Obeying(Verdict::Commit) => "8/10 Release",
+        ProtocolPhase::Over(Outcome::Committed) => "10/10 Complete",
+        ProtocolPhase::Leaving | ProtocolPhase::Obeying(Verdict::Rollback) => "Rollback",
+        ProtocolPhase::Over(Outcome::RolledBack) => "RolledBack",
     }
 }
 
@@ -73,7 +73,9 @@ pub fn read_history(lifeboat: &Path) -> RestoreHistory {
         let time = whole_seconds(Timestamp::try_from(written).ok()?);
         let standing = read_local_status(&directory, &id).ok()?;
         is_followed |= standing.outcome.is_none();
-        let rewinds = |phase| matches!(phase, Phase::Serving | Phase::InDoubt | Phase::Obeying(Verdict::Commit));
+        let rewinds = |phase| {
+            matches!(phase, ProtocolPhase::Serving | ProtocolPhase::InDoubt | ProtocolPhase::Obeying(Verdict::Commit))
+        };
         is_rewinding |= standing.step.is_some_and(rewinds);
         let last = told(standing.outcome?, &standing, &directory.read_order_alone().ok()?, &directory, time);
         Some(LastRestore { spec: last.spec.filter(|_| !is_followed), ..last })
@@ -93,8 +95,8 @@ fn told(
     let message = match outcome {
         Outcome::Committed => format!(
             "The cluster was put back to backup {}, revision {}; revisions go on from {}. Persistent volumes were not \
-             restored. The data that was replaced stays on the masters: `lifeboat restore cleanup` there, before the \
-             next `kubeadm upgrade`{}",
+             restored. The old data stays on the masters: remove it with `lifeboat restore cleanup` on each, before \
+             the next `kubeadm upgrade`{}",
             order.backup.backup_id,
             order.backup.revision,
             order.bump_to,

@@ -56,9 +56,9 @@ impl UnreachableLocations {
 
 fn words(name: &str, obstacle: &str) -> String {
     let words = format!(
-        "location {name} is not reached from the master itself, where a restore runs, though the agent's pod reaches \
-         it: {obstacle}. A directory must be mounted on every master and be named by hostPath in agent.directories; \
-         a store needs a name and keys that are good without this cluster"
+        "the agent's pod reaches location {name}, but the master itself, where a restore runs, does not: {obstacle}. \
+         A directory must be mounted on every master and listed with hostPath in agent.directories; a store needs an \
+         address and credentials that work while this cluster is down"
     );
     words.chars().take(LONGEST).collect()
 }
@@ -83,7 +83,7 @@ impl RestoreAgent {
             let Ok(own) = self.own_mark(location).await else { continue };
             let obstacle = match &seen {
                 Ok(seen) => seen.get(index).and_then(|seen| seen.obstacle(own.as_deref())),
-                Err(words) => Some(format!("the program on the host cannot look ({words})")),
+                Err(words) => Some(format!("lifeboat could not run the check on the master ({words})")),
             };
             let message = obstacle.map(|obstacle| words(name, &obstacle));
             self.out_of_reach.note(name, message.as_ref());

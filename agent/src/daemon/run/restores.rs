@@ -69,7 +69,7 @@ impl RestoreWorker {
             None => self.work_on_cluster(restore, order.assignment.task, cancel).await,
         };
         done.unwrap_or_else(|error| {
-            tracing::warn!(restore = order.name, task = ?order.assignment.task, %error, "not done");
+            tracing::warn!(restore = order.name, task = ?order.assignment.task, %error, "the task failed");
             let error: TaskError = error.to_task_error();
             RestoreResult { error: Some(error), ..RestoreResult::default() }
         })
@@ -95,7 +95,10 @@ impl RestoreWorker {
                 .map(|report| RestoreResult { order: Some(report), ..RestoreResult::default() }),
             (task, None) => Err(RestoreTaskError::Because(
                 Reason::PlanRefused,
-                format!("the object names no backup to {task:?}: it asks for something that this agent does not know"),
+                format!(
+                    "the EtcdRestore names no backup for task {task:?}: it asks for something that this agent does \
+                     not support"
+                ),
             )),
             (task, Some(_)) => Err(unknown(task)),
         }
@@ -106,7 +109,7 @@ impl RestoreWorker {
 /// one member.
 fn by_hand(restore: &EtcdRestore) -> &'static str {
     if restore.spec.member.is_some() {
-        "say `lifeboat etcd reinitialize` on the master of this member, which makes it anew alone"
+        "run `lifeboat etcd reinitialize` on this member's master, which re-initialises only that member"
     } else {
         "use `lifeboat restore` on the masters"
     }

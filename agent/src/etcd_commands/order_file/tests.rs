@@ -106,7 +106,10 @@ async fn masters_that_a_file_does_not_name_are_named_before_any_order_is_minted(
     assert_eq!(code, 0, "{words}");
     let wrong = std::fs::read(&order).unwrap();
     let (code, words) = first.restore(&file, &all).await;
-    assert!(code == 4 && words.contains("followed it") && words.contains("--replace-order"), "{code}: {words}");
+    assert!(
+        code == 4 && words.contains("was restored with it") && words.contains("--replace-order"),
+        "{code}: {words}"
+    );
     let (code, words) = first.restore(&file, &[&all[..], &["--replace-order"]].concat()).await;
     assert!(
         code == 0 && words.contains("Every master needs the new one before etcd starts anywhere"),
@@ -197,7 +200,7 @@ async fn a_file_newer_than_the_etcd_here_is_refused_whatever_the_image_is_called
         std::fs::File::options().write(true).open(&data).unwrap().set_len(length - 32).unwrap();
         let gone = ["--lost=http://10.0.0.11:2380", "--lost=http://10.0.0.12:2380", "--allow-other-cluster=none"];
         let (code, words) = restore(&gone).await;
-        assert!(code == 4 && words.contains("this node runs etcd 3.5"), "{code}: {words}");
+        assert!(code == 4 && words.contains("this master runs etcd 3.5"), "{code}: {words}");
         let (code, words) = restore(&[&gone[..], &["--etcd-version=3.6"]].concat()).await;
         assert_eq!(code, 0, "{words}");
     }

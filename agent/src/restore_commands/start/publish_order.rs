@@ -51,5 +51,5 @@ pub fn next_free_attempt(site: &RestoreHost, sha256: &str) -> Result<i32, HostRe
         here.iter().all(|(known, _)| *known != id)
     };
     let free = (1..MOST_ATTEMPTS).find(is_free);
-    free.ok_or_else(|| HostRestoreError::Refused("this master restored too often".to_owned()))
+    free.ok_or_else(|| HostRestoreError::Refused("this master has used up all restore IDs for this backup".to_owned()))
 }

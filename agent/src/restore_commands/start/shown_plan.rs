@@ -79,8 +79,8 @@ fn refuse_blocked(plan: &RestorePlan) -> Result<(), HostRestoreError> {
 pub fn check_approval(plan: &RestorePlan, code: &str, read: &str) -> Result<(), HostRestoreError> {
     if code != read.trim() {
         return Err(HostRestoreError::Refused(format!(
-            "{} is not the code of this plan: it has changed, or other flags were given. Look at it again without \
-             --approve",
+            "{} is not the code of this plan: the plan has changed, or other flags were given. Run the command \
+             without --approve to see the current plan",
             read.trim()
         )));
     }

@@ -19,13 +19,13 @@ pub async fn check_restorable(
         Ok(there) if i64::try_from(there.size) == Ok(archive.size_bytes) => {}
         Ok(_) => {
             return Err(HostRestoreError::Refused(format!(
-                "the data of {id} has another size than was written: choose an older one, `lifeboat backup list` \
-                 shows them"
+                "the archive of {id} does not have the size that was recorded: choose an older backup from `lifeboat \
+                 backup list`"
             )));
         }
         Err(StoreError::NotFound { .. }) => {
             return Err(HostRestoreError::Refused(format!(
-                "the data of {id} is gone from the location: choose an older one, `lifeboat backup list` shows them"
+                "the data of {id} is gone from the location: choose an older backup from `lifeboat backup list`"
             )));
         }
         Err(error) => return Err(ArchiveError::from(error).into()),
@@ -37,7 +37,7 @@ pub async fn check_restorable(
         return Ok(());
     }
     let recipients = shorten_recipients(&archive.recipients).join(", ");
-    Err(HostRestoreError::Refused(format!("--identity does not open {id}, which is encrypted to {recipients}")))
+    Err(HostRestoreError::Refused(format!("--identity cannot decrypt {id}, which is encrypted to {recipients}")))
 }
 
 /// That the newest backup of all is not the one that is meant, because no human asked for it.

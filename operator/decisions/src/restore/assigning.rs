@@ -41,10 +41,9 @@ impl RestoreEvaluation<'_> {
                 .collect();
             words.sort();
             if words.is_empty() {
-                return "no agent has reported an etcd member yet: do the agents run on the control-plane nodes?"
-                    .to_owned();
+                return "no agent has reported an etcd member yet: do the agents run on the masters?".to_owned();
             }
-            format!("no master can be asked at present; {}", words.join("; "))
+            format!("no master can take the task at present; {}", words.join("; "))
         })
     }
 

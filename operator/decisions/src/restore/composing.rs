@@ -43,7 +43,7 @@ pub(super) fn code_of(restore: &EtcdRestore, plan: &RestorePlan) -> Option<Strin
 }
 
 /// The lines of a plan: each once, in one order, so that a plan made again of the same reads the same.
-pub(super) fn lines<'f>(findings: impl Iterator<Item = &'f Finding>) -> Vec<String> {
+pub(super) fn finding_lines<'f>(findings: impl Iterator<Item = &'f Finding>) -> Vec<String> {
     let mut lines: Vec<String> = findings.map(Finding::line).collect();
     lines.sort();
     lines.dedup();
@@ -76,8 +76,8 @@ pub fn compose_plan(grounds: &PlanInput<'_>) -> RestorePlan {
         estimated_outage_seconds: Some(estimate_outage(masters.taking_part.len(), report.size_bytes)),
         // Drawn with the order.
         bump_to: None,
-        warnings: lines(warnings.iter()),
-        blockers: lines(blockers.iter()),
+        warnings: finding_lines(warnings.iter()),
+        blockers: finding_lines(blockers.iter()),
         backup: Some(report.backup.clone()),
     }
 }

@@ -111,7 +111,8 @@ fn unknown(taking_part: &[ListedMaster<'_>]) -> Finding {
     let mut words = "without the API it is unknown which objects changed since the backup".to_owned();
     if !others.is_empty() {
         words += &format!(
-            ", nor of {} what room, quota and version of etcd they have, and what keeps them from taking part",
+            "; also unknown for {}: free disk space, etcd's quota and version, and whether anything prevents taking \
+             part",
             others.join(", ")
         );
     }
@@ -127,8 +128,8 @@ fn unable(master: &ListedMaster<'_>) -> Option<Finding> {
     let node = &master.node;
     if !master.seen.is_some_and(has_fresh_agent) {
         let words = format!(
-            "the agent on {node} is silent: is the node up, and does its agent's pod run? Where the master is \
-             destroyed, make the request again with {node} in spec.cluster.lost"
+            "the agent on {node} is silent: is the master up, and does its agent's pod run? If the master is \
+             destroyed, create the EtcdRestore again with {node} in spec.cluster.lost"
         );
         return Some(Finding::new(FindingKind::AgentSilent, words));
     }
@@ -140,8 +141,8 @@ fn answering(lost: &ListedMaster<'_>, members: &[TrackedAgent]) -> Option<Findin
     answering_member(lost, members).map(|_| {
         let node = &lost.node;
         let words = format!(
-            "{node} is called lost in spec.cluster.lost, but an agent answers for its member {}: make the request \
-             again without it, or power that machine off and wipe it",
+            "{node} is listed in spec.cluster.lost, but an agent still reports for its member {}: create the \
+             EtcdRestore again without it, or power that master off and wipe it",
             lost.listed.name
         );
         Finding::new(FindingKind::LostMasterAnswers, words)
@@ -159,14 +160,15 @@ fn unsettled(report: &PlanReport, lost: &[ListedMaster<'_>]) -> Vec<Finding> {
         }
         if listed.is_learner {
             return Some(format!(
-                "member {name} is a learner: promote it, or remove it; where etcd does not serve, say on a master \
-                 who the members are, each with --member NAME=PEERURL"
+                "member {name} is a learner: promote it, or remove it. If etcd is not serving, run `lifeboat restore \
+                 start` on a master with --member NAME=PEERURL for each member"
             ));
         }
         (listed.peer_urls.len() != 1).then(|| {
             format!(
-                "member {name} has {} peer URLs ({urls}), and must have one: `etcdctl member update` leaves it one, \
-                 or `lifeboat etcd restore --file` on every master takes them all (--member {name}=URL,URL)",
+                "member {name} has {} peer URLs ({urls}), but this restore supports only one: reduce them to one with \
+                 `etcdctl member update`, or use `lifeboat etcd restore --file` on every master, which accepts \
+                 several (--member {name}=URL,URL)",
                 listed.peer_urls.len()
             )
         })
@@ -178,8 +180,9 @@ fn lost_quorum(taking_part: usize, lost: usize) -> Option<Finding> {
     let all = taking_part + lost;
     (lost > all / 2).then(|| {
         let words = format!(
-            "{lost} of {all} members are called lost, which is a quorum: if those come back unwiped, two clusters \
-             will run. Only `lifeboat restore start --acknowledge-lost-quorum` on a master can do this"
+            "{lost} of {all} members are named as lost, which is a quorum: if they come back with their data, two \
+             clusters will run. Such a restore can only be started on a master, with `lifeboat restore start \
+             --acknowledge-lost-quorum`"
         );
         Finding::new(FindingKind::LostQuorum, words)
     })
@@ -197,24 +200,27 @@ fn versions(backup: &str, taking_part: &[ListedMaster<'_>]) -> Vec<Finding> {
         lines.insert(line);
         if !facts.tool_versions.contains_key(&line.to_string()) {
             words.push(format!(
-                "{} runs etcd {line} and has no etcdutl of that line: `lifeboat install` there or agent.hostTools of \
-                 the chart brings it",
+                "{} runs etcd {line} and has no etcdutl of that minor version: run `lifeboat install` there, or set \
+                 agent.hostTools in the chart",
                 master.node
             ));
         }
     }
     if lines.len() > 1 {
         let list: Vec<String> = lines.iter().map(ToString::to_string).collect();
-        words.push(format!("masters run different lines of etcd ({}): end the upgrade first", list.join(", ")));
+        words.push(format!(
+            "the masters run different minor versions of etcd ({}): finish the upgrade first",
+            list.join(", ")
+        ));
     }
     match EtcdRelease::of(backup) {
         Some(data) => words.extend(lines.iter().filter(|line| !line.reads(data)).map(|line| {
             format!(
-                "the backup is of etcd {backup}, and the masters run {line}: etcd reads data of its own line and of \
-                 the one before"
+                "the backup is of etcd {backup}, and the masters run {line}: etcd only reads data of its own minor \
+                 version and of the one before"
             )
         })),
-        None => words.push(format!("which etcd the backup is of ({backup:?}) is not understood")),
+        None => words.push(format!("the backup's etcd version ({backup:?}) is not understood")),
     }
     words.into_iter().map(|words| Finding::new(FindingKind::VersionMismatch, words)).collect()
 }
@@ -224,8 +230,8 @@ fn no_room(master: &ListedMaster<'_>, size: i64, needed: i64) -> Option<Finding>
     let human = |bytes: i64| Quantity::human(u64::try_from(bytes).unwrap_or(0));
     (free < needed).then(|| {
         let words = format!(
-            "{}: {} of room are needed where etcd's data lies (2.2 × {} of the snapshot, and {}), and {} are free; \
-             `lifeboat restore cleanup` there shows what earlier restores keep",
+            "{}: etcd's data volume needs {} of free space (2.2 × the snapshot's {}, plus {}), and {} are free; \
+             `lifeboat restore cleanup` there shows the old data of earlier restores",
             master.node,
             human(needed),
             human(size),
@@ -241,7 +247,10 @@ fn coordination(grounds: &PlanInput<'_>, observed: &ObservedRestore<'_>) -> Opti
     let named = grounds.request.coordination_ref.as_ref().map(|named| &named.name);
     let name = named.unwrap_or(&grounds.report.backup.location);
     let Some(location) = observed.locations.get(name) else {
-        let words = format!("location {name}, for order and marks, does not exist: create the EtcdBackupLocation");
+        let words = format!(
+            "location {name}, through which the masters coordinate the restore, does not exist: create the \
+             EtcdBackupLocation"
+        );
         return Some(Finding::new(FindingKind::CannotCoordinate, words));
     };
     let status = location.status.as_ref();
@@ -250,11 +259,14 @@ fn coordination(grounds: &PlanInput<'_>, observed: &ObservedRestore<'_>) -> Opti
         AccessMode::ReadOnly => "is ReadOnly",
         AccessMode::ReadWrite if !is_writable => "cannot be written at present",
         AccessMode::ReadWrite if status.and_then(|status| status.conditional_writes) != Some(true) => {
-            "has not proven that it creates an object only where none is, also for many at once"
+            "has not proven that it supports conditional writes (create only if absent, also under concurrent requests)"
         }
         AccessMode::ReadWrite => return None,
     };
-    let words = format!("location {name} {why}: name another one for order and marks in spec.cluster.coordinationRef");
+    let words = format!(
+        "location {name} {why}, so the masters cannot coordinate the restore there: name another one in \
+         spec.cluster.coordinationRef"
+    );
     Some(Finding::new(FindingKind::CannotCoordinate, words))
 }
 
@@ -290,10 +302,14 @@ fn safety_backup(grounds: &PlanInput<'_>, observed: &ObservedRestore<'_>) -> Opt
 /// What a restore saved of the state that it replaced: that it is restored, or that one is newer than what is.
 pub fn safety_backup_finding(is_planned: bool, newer: Option<&str>) -> Option<Finding> {
     let words = if is_planned {
-        "this is the safety backup of a restore: the state that was replaced then comes back".to_owned()
+        "this is the safety backup of an earlier restore: it brings back the state from just before that restore"
+            .to_owned()
     } else {
         let newer = newer?;
-        format!("{newer} is newer: a restore took it of the state that it replaced. To go back to that one, name it")
+        format!(
+            "{newer} is newer: a restore took it as a safety backup of the state that it replaced. To go back to that \
+             state, name that backup"
+        )
     };
     Some(Finding::new(FindingKind::SafetyBackup, words))
 }
@@ -305,8 +321,8 @@ const NEAR_QUOTA_PERCENT: u64 = 80;
 pub fn near_quota_warning(size: u64, quota: u64) -> Option<String> {
     (size > quota / 100 * NEAR_QUOTA_PERCENT).then(|| {
         format!(
-            "the backup's database takes {}, and the quota of etcd is {}: what is in use of it may fill that, and \
-             then etcd takes no writes. Raise --quota-backend-bytes in etcd's manifest on every master first",
+            "the backup's database takes {}, and etcd's quota is {}: the restored data may fill it, and then etcd \
+             takes no writes. Raise --quota-backend-bytes in etcd's manifest on every master first",
             Quantity::human(size),
             Quantity::human(quota)
         )
@@ -322,8 +338,8 @@ fn near_quota(master: &ListedMaster<'_>, size: i64) -> Option<Finding> {
 fn no_safety(request: &ClusterRestore) -> Option<Finding> {
     match request.safety_backup {
         SafetyBackup::Skip => {
-            let words = "no backup is taken of the state about to be replaced: only the old data that stays on each \
-                         master leads back to it";
+            let words = "no safety backup is taken of the current state: afterwards only the old data that stays on \
+                         each master can bring it back";
             Some(Finding::new(FindingKind::NoSafetyBackup, words))
         }
         SafetyBackup::Required | SafetyBackup::BestEffort => None,
@@ -333,9 +349,9 @@ fn no_safety(request: &ClusterRestore) -> Option<Finding> {
 fn workers_by_hand(request: &ClusterRestore, observed: &ObservedRestore<'_>) -> Option<Finding> {
     match request.restart_kubelets {
         RestartKubelets::All if !observed.may_restart_workers => {
-            let words = "spec.cluster.restartKubelets is All, and the operator may not restart the kubelets of \
+            let words = "spec.cluster.restartKubelets is All, but the operator may not restart the kubelets of \
                          workers: set workers.restart.enabled in the chart's values, or restart them yourself \
-                         afterwards, one after another; status.workers says who is back";
+                         afterwards, one after another; status.workers shows which are back";
             Some(Finding::new(FindingKind::WorkersByHand, words))
         }
         RestartKubelets::All | RestartKubelets::ControlPlane | RestartKubelets::None => None,
@@ -355,7 +371,7 @@ fn volumes(volumes: Option<&AffectedVolumes>) -> Finding {
     let words = "persistent volumes are not restored: their contents stay as they are now";
     let more = volumes.map(|AffectedVolumes { missing_after, reappear }| {
         format!(
-            "; {} made since the backup will be unknown to Kubernetes, {} deleted since will be known again \
+            "; {} created since the backup will be unknown to Kubernetes, {} deleted since will reappear as objects \
              (plan.persistentVolumes)",
             missing_after.len(),
             reappear.len()

@@ -50,7 +50,6 @@ pub struct ObservedKubeletPod {
     pub name: String,
     /// The worker it is on.
     pub node: NodeName,
-    /// How it is.
     pub standing: KubeletPodState,
 }
 
@@ -79,7 +78,6 @@ pub struct KubeletPodChanges {
 pub struct KubeletPod {
     /// Its name, the same for the same worker and restore.
     pub name: String,
-    /// The worker.
     pub node: NodeName,
     pub restore_id: String,
     /// A kubelet that was started since is left alone.
@@ -140,12 +138,12 @@ impl KubeletRestartInput<'_> {
             }
             Some(KubeletPodState::Failed(words)) => return stopped(restarts, words, self.now),
             Some(KubeletPodState::Succeeded(_)) => {
-                "its kubelet was restarted, and has not been heard of since or does not call its node Ready".to_owned()
+                "its kubelet was restarted, but has not renewed its lease since, or the node is not Ready".to_owned()
             }
             Some(KubeletPodState::Waiting(words)) => {
-                format!("the pod that restarts its kubelet has not ended: {words}")
+                format!("the pod that restarts its kubelet has not finished: {words}")
             }
-            None => "no pod that restarts its kubelet is seen there; the operator's log says why".to_owned(),
+            None => "the pod that should restart its kubelet was not found; the operator's log says why".to_owned(),
         };
         if self.now < after(since, TURN) { restarts.clone() } else { stopped(restarts, &why, self.now) }
     }
@@ -170,7 +168,7 @@ impl KubeletRestartInput<'_> {
         }
         let is_looked_at = self.seen.is_some_and(|seen| seen.node == next.node);
         if !is_looked_at && self.now >= after(self.ended, RECENT) {
-            let why = format!("{} cannot be looked at; the operator's log says why", next.node);
+            let why = format!("the state of {} cannot be read; the operator's log says why", next.node);
             return stopped(restarts, &why, self.now);
         }
         if !is_looked_at || self.now < after(self.ended, FIRST_WORD) {
@@ -209,7 +207,9 @@ impl RestoreEvaluation<'_> {
     /// Goes on with that, where it is under way.
     pub(super) fn continue_restarts(&mut self, ended: Timestamp) {
         if !self.observed.may_restart_workers {
-            self.leave_restarts("the operator may no longer do it (workers.restart.enabled in the chart's values)");
+            self.leave_restarts(
+                "the operator is no longer allowed to restart them (workers.restart.enabled in the chart's values)",
+            );
         }
         self.yield_restarts();
         let Some(before) = under_way(&self.status).cloned() else { return };
@@ -233,7 +233,7 @@ impl RestoreEvaluation<'_> {
         let mut tales =
             self.observed.members.iter().filter_map(|seen| seen.member.status.as_ref()?.facts.last_restore.as_ref());
         if tales.any(is_later) {
-            self.leave_restarts("another restore came after it");
+            self.leave_restarts("the restarts were stopped because a later restore followed");
         }
     }
 
@@ -266,33 +266,33 @@ impl RestoreEvaluation<'_> {
         let is_whole = restarts.problem.is_none() && restarts.skipped.is_empty();
         if restarts.completion_time.is_some() && (!is_whole || restarts.restarted > 0) {
             let reason = if is_whole { EventReason::RestoreStep } else { EventReason::KubeletsNotRestarted };
-            self.events.push(EventDraft::new(reason, words(&restarts)));
+            self.events.push(EventDraft::new(reason, describe_restarts(&restarts)));
         }
         self.status.workers.get_or_insert_default().restarts = Some(restarts);
     }
 }
 
-/// What people read of them.
-pub(super) fn words(restarts: &KubeletRestarts) -> String {
+pub(super) fn describe_restarts(restarts: &KubeletRestarts) -> String {
     let KubeletRestarts { restarted, node_name, start_time: _, skipped, completion_time, problem } = restarts;
     if completion_time.is_none() {
-        return "The kubelets of workers are restarted one after another: status.workers.restarts says how far that is"
+        return "The kubelets of workers are being restarted one after another: status.workers.restarts shows the \
+                progress"
             .to_owned();
     }
     let mut words = format!("Kubelets of workers that were restarted: {restarted}");
     if !skipped.is_empty() {
         let skipped: Vec<&str> = skipped.iter().map(NodeName::as_str).collect();
-        words += &format!("; passed over, as not heard of or not Ready: {}", skipped.join(", "));
+        words += &format!("; skipped because their lease is not renewed or they are not Ready: {}", skipped.join(", "));
     }
     match (problem, node_name) {
         (None, _) if skipped.is_empty() => words,
-        (None, _) => words + ". `systemctl restart kubelet` there once they are back",
+        (None, _) => words + ". Run `systemctl restart kubelet` there once they are back",
         (Some(problem), Some(node)) => format!(
             "{words}. The restarts went in order of node names and stopped at {node}: {problem}. Fix that, then run \
              `systemctl restart kubelet` there and on all workers that follow by name, one after another"
         ),
         (Some(problem), None) => {
-            format!("{words}; {problem}. `systemctl restart kubelet` on each worker, one after another")
+            format!("{words}; {problem}. Run `systemctl restart kubelet` on each worker, one after another")
         }
     }
 }

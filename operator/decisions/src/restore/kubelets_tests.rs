@@ -42,13 +42,13 @@ fn a_turn_ends_when_the_worker_is_back_and_the_last_when_one_is_not() {
         (succeeded(), 116, true, 120, back),
         (succeeded(), 115, true, 120, goes_on),
         (succeeded(), 116, false, 120, goes_on),
-        (succeeded(), 116, false, late, Some(Some("does not call its node Ready"))),
-        (succeeded(), 109, true, late, Some(Some("has not been heard of since"))),
+        (succeeded(), 116, false, late, Some(Some("the node is not Ready"))),
+        (succeeded(), 109, true, late, Some(Some("has not renewed its lease since"))),
         (waiting(), 116, true, late - 1, goes_on),
         (waiting(), 116, true, late, Some(Some("ImagePullBackOff"))),
         (failed(), 116, true, 120, Some(Some("kubelet.service is inactive"))),
         (None, 116, true, 120, goes_on),
-        (None, 116, true, late, Some(Some("no pod"))),
+        (None, 116, true, late, Some(Some("was not found"))),
     ];
     for (pod, written, is_ready, now, expected) in table {
         let before = turn("w2");
@@ -81,7 +81,9 @@ fn turns_go_by_name_and_pass_over_who_was_away_before() {
     assert_eq!((&passed.node_name, &passed.skipped), (&Some("w2".into()), &vec!["w2".into()]));
     let last = go_on(&passed, &leases, Some(&seen("w3", false, None)), 70);
     assert_eq!((last.skipped.len(), &last.completion_time), (2, &Some(Time(at(70)))), "not Ready, and the last");
-    assert!(words(&last).contains("passed over, as not heard of or not Ready: w2, w3"));
+    assert!(
+        describe_restarts(&last).contains("skipped because their lease is not renewed or they are not Ready: w2, w3")
+    );
     let nobody = go_on(&none, &[], None, 20);
     assert!(nobody.completion_time.is_some() && nobody.problem.is_none());
 }

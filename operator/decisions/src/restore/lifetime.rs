@@ -54,8 +54,8 @@ impl RestoreEvaluation<'_> {
         }
         if let Some(restored) = self.rewound().filter(|_| !is_anew) {
             let words = format!(
-                "the cluster was restored at {restored}, and this request is older than that; raise spec.attempt to \
-                 run it all the same"
+                "the cluster was restored at {restored}, and this EtcdRestore is older than that; raise spec.attempt \
+                 to run it anyway"
             );
             return self.fail(Reason::Superseded, words);
         }
@@ -63,7 +63,7 @@ impl RestoreEvaluation<'_> {
             return self.run();
         }
         if self.spec().cancel {
-            let words = "called off before anything was ordered; nothing was touched. To run it after all, raise \
+            let words = "cancelled before the restore started; nothing was touched. To run it after all, raise \
                          spec.attempt and set spec.cancel to false";
             return self.fail(Reason::Cancelled, words.to_owned());
         }

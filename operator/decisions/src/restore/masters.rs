@@ -56,7 +56,7 @@ pub(super) fn classify_masters<'o>(
             Some(listed) => masters.lost.push(ListedMaster { node: node.clone(), listed, seen: own }),
             None => masters.findings.push(Finding::new(
                 FindingKind::UnknownMember,
-                format!("{node}, called lost, has no member in etcd: make the request again without it"),
+                format!("{node} is named as lost, but has no member in etcd: create the EtcdRestore again without it"),
             )),
         }
     }
@@ -73,8 +73,8 @@ pub(super) fn classify_masters<'o>(
             None => masters.findings.push(Finding::new(
                 FindingKind::UnknownMember,
                 format!(
-                    "member {} ({}) is on no master that an agent has reported: start the agent there, or, where \
-                     that master is destroyed, make the request again with its node in spec.cluster.lost",
+                    "no agent has reported the master of member {} ({}): start the agent there, or, if that master is \
+                     destroyed, create the EtcdRestore again with its node name in spec.cluster.lost",
                     listed.name,
                     listed.peer_urls.join(", ")
                 ),

@@ -6,7 +6,7 @@ use lifeboat_crds::finding::{FindingKind, kind_of};
 use lifeboat_crds::restore::{Finding, MemberEnd, MemberPlan, MemberReport, MemberRestore, RestorePlan};
 use lifeboat_crds::{Assignment, ConditionType, NodeName, Reason};
 
-use super::composing::{code_of, lines, nonce};
+use super::composing::{code_of, finding_lines, nonce};
 use super::findings::other_restore_finding;
 use super::{ConditionsUpdate, RestoreEvaluation};
 use crate::SILENCE;
@@ -18,10 +18,10 @@ pub(super) fn member_advice(plan: &RestorePlan, member: &MemberPlan) -> String {
     let MemberPlan { node_name, state, quorum, database_size, member_id: _, free: _ } = member;
     let size = database_size.as_ref().map(|size| format!(" ({size})")).unwrap_or_default();
     let kinds: Vec<&str> = plan.warnings.iter().map(|line| kind_of(line)).collect();
-    let warnings = if kinds.is_empty() { String::new() } else { format!(" Mind the warnings: {}.", kinds.join(", ")) };
+    let warnings = if kinds.is_empty() { String::new() } else { format!(" Note the warnings: {}.", kinds.join(", ")) };
     format!(
         "the member of {node_name} ({state}) would leave the cluster and join again empty, then copy the data from \
-         the others{size}. The API server of {node_name} is away meanwhile. {quorum}.{warnings} Read status.plan; to \
+         the others{size}. The API server of {node_name} is down meanwhile. {quorum}.{warnings} Read status.plan; to \
          start, copy status.plan.approvalCode ({}) into spec.approval",
         plan.approval_code.as_deref().unwrap_or_default()
     )
@@ -58,8 +58,8 @@ impl RestoreEvaluation<'_> {
             nonce: Some(nonce(uid, assignment)),
             members: vec![master.clone()],
             member: Some(member.clone()),
-            warnings: lines(findings.iter().filter(|finding| !finding.blocks())),
-            blockers: lines(findings.iter().filter(|finding| finding.blocks())),
+            warnings: finding_lines(findings.iter().filter(|finding| !finding.blocks())),
+            blockers: finding_lines(findings.iter().filter(|finding| finding.blocks())),
             ..RestorePlan::default()
         };
         plan.approval_code = code_of(&self.observed.restore, &plan);
@@ -83,17 +83,17 @@ impl RestoreEvaluation<'_> {
         let mut words = match (&self.status.step, nodes.first().and_then(|node| node.message.as_ref())) {
             (Some(step), Some(message)) => format!("step {step}: {message}"),
             (Some(step), None) => format!("step {step}"),
-            (None, _) => "the agent on its master sees to it".to_owned(),
+            (None, _) => "the agent on its master is re-initialising the member".to_owned(),
         };
         if let Some(node) = node.filter(|_| self.observed.execution_unchanged_for >= SILENCE) {
             words += &format!(
-                "; {}. Its master goes on by itself where it runs; if it is lost, delete this object, and its member \
-                 from etcd",
+                "; {}. If the master is running, the re-initialisation continues there without the agent; if it is \
+                 lost, delete this EtcdRestore and remove its member from etcd",
                 silent_words(&node)
             );
         }
         if is_cancelled {
-            words += "; it is being called off, which holds until the member is removed";
+            words += "; it is being cancelled, which works only until the member has been removed from etcd";
         }
         ConditionsUpdate::Shown { shown: self.shown_running(words), look_again: Some(SILENCE) }
     }

@@ -105,7 +105,7 @@ impl RestoreEvaluation<'_> {
                 let mut last: Vec<&str> =
                     nodes.iter().filter(|node| at(node)).map(|node| node.node_name.as_str()).collect();
                 last.sort_unstable();
-                format!("step {step}; not further yet: {}", last.join(", "))
+                format!("step {step}; waiting for: {}", last.join(", "))
             }
         };
         // Who was lost since may have told why in an attempt before.
@@ -116,11 +116,11 @@ impl RestoreEvaluation<'_> {
             words += &format!("; {node} has not joined: {why}");
         }
         if is_cancelled {
-            words += "; it is being cancelled, which works until the masters have decided (once the API is away, by \
-                      `lifeboat restore cancel` on a master)";
+            words += "; it is being cancelled, which works until the masters have committed (once the API is down, \
+                      use `lifeboat restore cancel` on a master)";
         }
         if self.status.attempt != Some(self.spec().attempt) {
-            words += "; the attempt that was asked for since begins when this one has ended";
+            words += "; the new spec.attempt begins when this one has ended";
         }
         words
     }

@@ -116,8 +116,8 @@ impl<'o> RestoreEvaluation<'o> {
         others.next().map(|_| {
             let attempt = self.spec().attempt;
             format!(
-                "attempt {attempt} of a request of this name, but for something else, has an outcome already ({}); \
-                 raise spec.attempt to {} to run this one",
+                "an earlier EtcdRestore with this name but another spec already ran as attempt {attempt} ({}); raise \
+                 spec.attempt to {} to run this one",
                 told.newest.outcome,
                 attempt.saturating_add(1)
             )
@@ -145,7 +145,7 @@ impl<'o> RestoreEvaluation<'o> {
         let outage =
             self.status.outage_seconds.map(|seconds| format!("; the API was away for {seconds} s")).unwrap_or_default();
         let words = format!("etcd was restored{from}{revision} on {} of {total} masters{outage}", tales.len());
-        let words = with_more(words, &newest.message) + &workers::words(self.status.workers.as_ref());
+        let words = with_more(words, &newest.message) + &workers::describe_workers(self.status.workers.as_ref());
         if !is_shown {
             self.events.push(EventDraft::new(EventReason::RestoreSucceeded, words.clone()));
         }

@@ -28,7 +28,7 @@ pub fn write_plan(screen: &mut ScreenText, name: &str, plan: &RestorePlan, now: 
 
 fn member_part(screen: &mut ScreenText, name: &str, member: &MemberPlan) {
     let MemberPlan { node_name, member_id: _, state, quorum, database_size, free } = member;
-    screen.paragraph(&format!("{name}: the member on {node_name} is made anew from the others."));
+    screen.paragraph(&format!("{name}: the member on {node_name} is re-initialised from the other members."));
     screen.gap();
     screen.item("  now       ", state);
     screen.item("  others    ", quorum);
@@ -55,10 +55,10 @@ fn cluster_part(screen: &mut ScreenText, name: &str, plan: &RestorePlan, now: Ti
     let undone = match plan.data_loss.as_ref().map(|loss| loss.revisions) {
         // No cluster writes as much between two backups.
         Some(BUMP..) => {
-            "everything since then; a restore lies in between, so revisions do not tell how much".to_owned()
+            "everything since then; there was a restore in between, so revisions do not show how much".to_owned()
         }
         Some(revisions) => format!("{revisions} revisions of changes"),
-        None => "everything since then; etcd does not serve, so it was not counted".to_owned(),
+        None => "everything since then; etcd is not serving, so it was not counted".to_owned(),
     };
     screen.item("  undone    ", &undone);
     if let Some(first) = plan.bump_to {

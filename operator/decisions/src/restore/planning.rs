@@ -13,7 +13,7 @@ use lifeboat_crds::restore::{ClusterRestore, PlannedBackup, RestorePlan, Restore
 use lifeboat_crds::{Assignment, ConditionStatus, ConditionType, NodeName, Reason, Task, TaskError, label};
 
 use super::member::member_advice;
-use super::source::{RestoreSourceLookup, resolve};
+use super::source::{RestoreSourceLookup, resolve_source};
 use super::{ConditionsUpdate, RestoreEvaluation, RestoreTarget};
 use crate::backup::is_permanent;
 use crate::conditions::{ConditionDraft, ReadyState, condition_since, end_of_grace, human_duration, unready_since};
@@ -41,7 +41,7 @@ impl RestoreEvaluation<'_> {
         let planned = self.status.plan.as_ref().and_then(|plan| plan.backup.as_ref());
         let annotations = self.observed.restore.metadata.annotations.as_ref();
         let other_cluster = annotations.and_then(|all| all.get(label::ALLOW_OTHER_CLUSTER)).map(String::as_str);
-        let source = resolve(request, other_cluster, &self.observed.backups, &self.observed.locations, planned);
+        let source = resolve_source(request, other_cluster, &self.observed.backups, &self.observed.locations, planned);
         match source {
             RestoreSourceLookup::Found(backup) => self.plan_with(request, &backup),
             RestoreSourceLookup::Unfinished(words) => {
@@ -99,7 +99,10 @@ impl RestoreEvaluation<'_> {
             Some(result) => match compose(self, &assignment, result) {
                 Some(plan) => self.planned(draft, &assignment, plan),
                 None => {
-                    let words = format!("the agent on {} reported nothing of what is asked for", assignment.node_name);
+                    let words = format!(
+                        "the agent on {} returned no plan for what the EtcdRestore asks for",
+                        assignment.node_name
+                    );
                     self.failed(&assignment, &TaskError::new(Reason::SnapshotFailed, words))
                 }
             },
@@ -132,9 +135,9 @@ impl RestoreEvaluation<'_> {
         }
         let words = match self.status.plan.as_ref().and_then(|plan| plan.nonce.as_ref()) {
             Some(_) => {
-                format!("what the plan rested on has changed: the agent on {node} looks at backup and cluster again")
+                format!("the plan is out of date: the agent on {node} is checking the backup and the cluster again")
             }
-            None => format!("the agent on {node} looks at backup and cluster; nothing is touched"),
+            None => format!("the agent on {node} is checking the backup and the cluster; nothing is touched"),
         };
         let outcome = ReadyState::waiting(Reason::Planning, words);
         self.waits(&outcome, left)
@@ -227,7 +230,7 @@ impl RestoreEvaluation<'_> {
             (Reason::AwaitingApproval, advice(plan))
         } else {
             let words = format!(
-                "spec.approval is {approval:?}, and the code of the plan as it is now is {code}: nothing starts. {}",
+                "spec.approval is {approval:?}, but the current plan has the code {code}: nothing starts. {}",
                 advice(plan)
             );
             (Reason::ApprovalMismatch, words)
@@ -256,7 +259,7 @@ impl RestoreEvaluation<'_> {
             Err(words) => return Self::held_back(Reason::NoHealthyMember, &words),
         };
         let code = plan.approval_code.as_deref().unwrap_or_default();
-        let words = format!("the plan {code} was approved; the agent on {node} begins");
+        let words = format!("the plan {code} was approved; the agent on {node} starts the restore");
         self.events.push(EventDraft::new(EventReason::RestoreApproved, words));
         self.assign(node, Task::Order);
         self.run()
@@ -291,7 +294,7 @@ fn advice(plan: &RestorePlan) -> String {
     };
     let taken = loss.from.as_ref().map(|from| format!(" of {}{span}", from.0)).unwrap_or_default();
     let kinds: Vec<&str> = plan.warnings.iter().map(|line| kind_of(line)).collect();
-    let warnings = if kinds.is_empty() { String::new() } else { format!(" Mind the warnings: {}.", kinds.join(", ")) };
+    let warnings = if kinds.is_empty() { String::new() } else { format!(" Note the warnings: {}.", kinds.join(", ")) };
     let lost = if plan.lost.is_empty() { String::new() } else { format!(" without {} lost ones,", plan.lost.len()) };
     format!(
         "all of etcd would go back to backup {}{taken}: {} revisions of changes would be lost. {} masters are \
@@ -307,8 +310,5 @@ fn advice(plan: &RestorePlan) -> String {
 
 /// A plan with blockers in words.
 fn refusal(plan: &RestorePlan) -> String {
-    format!(
-        "this cannot be restored as things are; the plan is made again once they are mended. {}",
-        plan.blockers.join("; ")
-    )
+    format!("the plan has blockers; it is made again once they are fixed. {}", plan.blockers.join("; "))
 }

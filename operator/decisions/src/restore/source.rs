@@ -40,7 +40,7 @@ pub fn is_candidate(request: &ClusterRestore, backup: &EtcdBackup) -> bool {
 /// The backup that a request means, given the one that its plan names.
 ///
 /// `other_cluster` is the UID of another cluster whose archives a human allowed: no record tells of those.
-pub(super) fn resolve(
+pub(super) fn resolve_source(
     request: &ClusterRestore,
     other_cluster: Option<&str>,
     backups: &[&EtcdBackup],
@@ -138,12 +138,12 @@ fn none(
         return not_good(backup, &named.name);
     }
     if let Some(named) = request.from.backup_ref.as_ref() {
-        return missing(format!("there is no EtcdBackup {}; `kubectl get etcdb` shows those there are", named.name));
+        return missing(format!("there is no EtcdBackup {}; `kubectl get etcdb` lists the backups", named.name));
     }
     if let Some(ArchiveReference { location_ref, backup_id }) = archive {
         return missing(format!(
-            "location {} has no good archive {backup_id}, by the records that are there; a listing of the location, \
-             every ten minutes, makes a record of each. For one of another cluster, set annotation {}: <UID of its \
+            "location {} has no good archive {backup_id} according to the EtcdBackup objects, which are updated from \
+             the location every ten minutes. For an archive of another cluster, set annotation {}: <UID of its \
              kube-system>",
             location_ref.name,
             label::ALLOW_OTHER_CLUSTER
@@ -162,12 +162,12 @@ fn none(
         .max();
     let named = safety.map(|name| {
         format!(
-            ". {name} is what a restore saved of the state that it replaced: name it in backupRef if that is what \
-            you want"
+            ". {name} is the safety backup of an earlier restore: name it in backupRef if you want the state from \
+             just before that restore"
         )
     });
     missing(format!(
-        "there is no good backup {of}{until}; `kubectl get etcdb` shows those there are{}",
+        "there is no good backup {of}{until}; `kubectl get etcdb` lists the backups{}",
         named.unwrap_or_default()
     ))
 }
@@ -175,11 +175,11 @@ fn none(
 /// Why the backup that is named cannot be restored from.
 fn not_good(backup: &EtcdBackup, name: &str) -> RestoreSourceLookup {
     if !backup.has_ended() {
-        return RestoreSourceLookup::Unfinished(format!("waits for backup {name} to end"));
+        return RestoreSourceLookup::Unfinished(format!("waiting for backup {name} to finish"));
     }
     let conditions = backup.status.as_ref().map_or(&[][..], |status| &status.conditions);
     let ready = find(conditions, ConditionType::Ready);
-    let words =
-        ready.map_or("nothing is known of it".to_owned(), |ready| format!("{}: {}", ready.reason, ready.message));
+    let words = ready
+        .map_or("it has no Ready condition yet".to_owned(), |ready| format!("{}: {}", ready.reason, ready.message));
     RestoreSourceLookup::Missing(Reason::ArchiveMissing, format!("backup {name} cannot be restored from: {words}"))
 }

@@ -44,20 +44,20 @@ impl RestoreEvaluation<'_> {
     }
 }
 
-/// What people read of them.
-pub(super) fn words(workers: Option<&Workers>) -> String {
+pub(super) fn describe_workers(workers: Option<&Workers>) -> String {
     let Some(Workers { total, back, silent, restarts }) = workers else {
         return ". Restart the kubelets of the workers, one after another".to_owned();
     };
     let silent: Vec<&str> = silent.iter().map(NodeName::as_str).collect();
-    let silent = if silent.is_empty() { String::new() } else { format!("; not heard of: {}", silent.join(", ")) };
-    let heard = format!(". {back} of {total} workers write their leases again{silent}");
+    let silent =
+        if silent.is_empty() { String::new() } else { format!("; no lease renewed by: {}", silent.join(", ")) };
+    let heard = format!(". {back} of {total} workers renew their leases again{silent}");
     match (restarts, total) {
         (None, 0) => String::new(),
         (None, _) => format!(
-            "{heard}. Their kubelets were not restarted: `systemctl restart kubelet` on each, one after another"
+            "{heard}. Their kubelets were not restarted: run `systemctl restart kubelet` on each, one after another"
         ),
-        (Some(restarts), 0) => format!(". {}", kubelets::words(restarts)),
-        (Some(restarts), _) => format!("{heard}. {}", kubelets::words(restarts)),
+        (Some(restarts), 0) => format!(". {}", kubelets::describe_restarts(restarts)),
+        (Some(restarts), _) => format!("{heard}. {}", kubelets::describe_restarts(restarts)),
     }
 }

@@ -5,7 +5,7 @@ use lifeboat_crds::mark::Outcome;
 use lifeboat_crds::order::EtcdMemberId;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MemberNext {
+pub enum MemberStep {
     /// Append to the journal, with fsync.
     Record(MemberRecord),
     /// Do this. Doing it twice does no harm.
@@ -43,51 +43,60 @@ pub enum MemberEffect {
 pub enum MemberWait {
     #[error("another member is being re-initialised; this one waits for its turn")]
     Lock,
-    #[error("stopped; waits a few seconds for messages under way")]
+    #[error("etcd is stopped; waiting a few seconds for its last messages to reach the other members")]
     AfterStop,
-    #[error("the other members cannot spare this one now; it goes on when they are healthy")]
+    #[error("the other members are not healthy enough for this one to leave; it continues when they are")]
     Quorum,
-    #[error("the member catches up with the leader")]
+    #[error("the member is catching up with the leader")]
     CatchUp,
     #[error(
-        "the member has not caught up with the leader for half an hour; the lock was given back, the old data is \
-         kept. Look at its etcd's log and at the disk; to have it tried again, restart lifeboat-member.service on \
-         this master, or etcd's pod where that does it"
+        "the member has not caught up with the leader in 30 minutes. The re-initialisation lock was released, and the \
+         old data is kept. Check etcd's log and the disk on this master. To retry, restart lifeboat-member.service, \
+         or etcd's pod if the supervisor runs the re-initialisation"
     )]
     Behind,
     #[error(
-        "the old data cannot be started, and the other members cannot spare this one now; it goes on when they are \
-         healthy"
+        "etcd cannot start with the old data, and the other members are not healthy enough for this one to leave; it \
+         continues when they are"
     )]
     OldUnusable,
     #[error(
-        "the data in place cannot be read, and etcd may have voted with it: it is neither started nor moved. Mend \
-         the disk, or remove this member (etcdctl member remove) and begin again"
+        "etcd's data directory cannot be read. The member may have voted with that data, so it is neither started nor \
+         moved. Repair the disk, or remove this member (`etcdctl member remove`) and re-initialise it again"
     )]
     Unreadable,
     #[error(
-        "the member's data differs from the others'; the old data is kept. Compare: etcdctl endpoint hashkv --cluster"
+        "this member's data differs from that of the other members; the old data is kept. Compare them with `etcdctl \
+         endpoint hashkv --cluster`"
     )]
     HashDiffers,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum QuorumRefusal {
-    #[error("no other member answers: there is no quorum to join from; restore the cluster from a backup instead")]
+    #[error(
+        "no other member answers, so there is no quorum to copy the data from: restore the cluster from a backup \
+         instead"
+    )]
     Silent,
-    #[error("the other members do not agree on cluster or leader, or one reports CORRUPT: mend that first")]
+    #[error(
+        "the other members disagree on the cluster ID or the leader, or one reports the alarm CORRUPT: fix that first"
+    )]
     Disagree,
     #[error(
-        "{healthy} of the {others} other voters are healthy; {quorum} are needed, the quorum of {voters} voters{}",
+        "{healthy} of the {others} other voters are healthy; {quorum} are needed for a quorum of {voters} voters{}",
         if *voters < 3 { "; a cluster of one or two can never do this: restore it from a backup" } else { "" }
     )]
     TooFew { voters: usize, quorum: usize, others: usize, healthy: usize },
     #[error(
-        "{healthy} of the {others} other voters are healthy; all must be, or etcd may refuse to take this one \
-         back: bring the others back first, or remove for good who is gone (`etcdctl member remove`)"
+        "{healthy} of the {others} other voters are healthy; all must be, or etcd may refuse to add this member \
+         again. Bring the others back first, or remove those that are gone for good (`etcdctl member remove`)"
     )]
     NotAll { others: usize, healthy: usize },
-    #[error("another member is a learner or was never started: finish or remove it first, one change at a time")]
+    #[error(
+        "another member is a learner or was never started, and etcd allows one change at a time: let it finish \
+         joining, or remove it"
+    )]
     ChangeUnderWay,
     #[error("cancelled")]
     Cancelled,

@@ -5,10 +5,16 @@ use std::time::Duration;
 use lifeboat_crds::journal::{DecisionSource, Entry, Inodes, Journal, Record, StoppedProgram};
 use lifeboat_crds::mark::{Outcome, Reason, ServedFacts, Verdict};
 
-use crate::terms::Terms;
+use crate::order_terms::OrderTerms;
+
+// The names of release 0.1.0.
+#[doc(hidden)]
+pub use self::{
+    AttemptedVerdicts as Attempts, JournalSummary as Ledger, JournalSummaryError as LedgerError, ProtocolPhase as Phase,
+};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Ledger {
+pub struct JournalSummary {
     pub no_old_data: bool,
     pub staged: bool,
     /// The safety backup: taken, or skipped.
@@ -22,7 +28,7 @@ pub struct Ledger {
     /// Only the decision counts.
     pub in_doubt: bool,
     /// Decisions that may have been written.
-    pub attempted: Attempts,
+    pub attempted: AttemptedVerdicts,
     /// This node gave up by itself.
     pub left: Option<Reason>,
     pub learned: Option<(Verdict, DecisionSource)>,
@@ -45,26 +51,26 @@ pub struct Ledger {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum LedgerError {
+pub enum JournalSummaryError {
     #[error(
-        "the journal does not begin with the order that was sealed: do not go on with this node; see \
-         docs/restore-protocol.md, Damage"
+        "the journal does not begin with the order that this master accepted: do not continue the restore on this \
+         master; see \"Damage\" in docs/restore-protocol.md"
     )]
     NotSealed,
     #[error(
-        "the journal is of another restore or order than order.json beside it: do not go on with this node; see \
-         docs/restore-protocol.md, Damage"
+        "the journal is of another restore or order than the order.json in its directory: do not continue the restore \
+         on this master; see \"Damage\" in docs/restore-protocol.md"
     )]
     OtherOrder,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Attempts {
+pub struct AttemptedVerdicts {
     pub commit: bool,
     pub rollback: Option<Reason>,
 }
 
-impl Attempts {
+impl AttemptedVerdicts {
     pub const fn of(self, verdict: Verdict) -> bool {
         match verdict {
             Verdict::Commit => self.commit,
@@ -74,7 +80,7 @@ impl Attempts {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Phase {
+pub enum ProtocolPhase {
     /// Brings the new data onto its disk.
     Staging,
     /// Waits until all have; the old etcd still serves.
@@ -93,7 +99,7 @@ pub enum Phase {
     Over(Outcome),
 }
 
-impl From<&Journal> for Ledger {
+impl From<&Journal> for JournalSummary {
     /// Sums up a journal, whatever restore it is of and whichever version wrote it.
     fn from(journal: &Journal) -> Self {
         match journal {
@@ -103,20 +109,20 @@ impl From<&Journal> for Ledger {
     }
 }
 
-impl Ledger {
-    pub fn replay(entries: &[Entry], terms: &Terms) -> Result<Self, LedgerError> {
+impl JournalSummary {
+    pub fn replay(entries: &[Entry], terms: &OrderTerms) -> Result<Self, JournalSummaryError> {
         match entries.first().map(|entry| &entry.record) {
             Some(Record::Sealed { restore_id, order_digest })
                 if *restore_id == terms.restore_id && *order_digest == terms.order_digest => {}
-            Some(Record::Sealed { restore_id: _, order_digest: _ }) => return Err(LedgerError::OtherOrder),
-            Some(_) | None => return Err(LedgerError::NotSealed),
+            Some(Record::Sealed { restore_id: _, order_digest: _ }) => return Err(JournalSummaryError::OtherOrder),
+            Some(_) | None => return Err(JournalSummaryError::NotSealed),
         }
         let is_other = |record: &Record| match record {
             Record::Ended { restore_id, outcome: _ } => *restore_id != terms.restore_id,
             _ => false,
         };
         if entries.iter().any(|entry| is_other(&entry.record)) {
-            return Err(LedgerError::OtherOrder);
+            return Err(JournalSummaryError::OtherOrder);
         }
         Ok(Self::sum(entries))
     }
@@ -160,17 +166,17 @@ impl Ledger {
     }
 
     /// Where this node is. What was learnt last counts before what was intended first.
-    pub fn phase(&self) -> Phase {
+    pub fn phase(&self) -> ProtocolPhase {
         match (self.ended, self.learned, self.left) {
-            (Some(outcome), _, _) => Phase::Over(outcome),
-            (None, Some((verdict, _)), _) => Phase::Obeying(verdict),
-            (None, None, Some(_)) => Phase::Leaving,
-            (None, None, None) if self.in_doubt => Phase::InDoubt,
-            (None, None, None) if self.serving => Phase::Serving,
-            (None, None, None) if self.inodes.is_some() => Phase::Exchanging,
-            (None, None, None) if self.quiesced_at.is_some() => Phase::Stopping,
-            (None, None, None) if self.staged => Phase::Gathering,
-            (None, None, None) => Phase::Staging,
+            (Some(outcome), _, _) => ProtocolPhase::Over(outcome),
+            (None, Some((verdict, _)), _) => ProtocolPhase::Obeying(verdict),
+            (None, None, Some(_)) => ProtocolPhase::Leaving,
+            (None, None, None) if self.in_doubt => ProtocolPhase::InDoubt,
+            (None, None, None) if self.serving => ProtocolPhase::Serving,
+            (None, None, None) if self.inodes.is_some() => ProtocolPhase::Exchanging,
+            (None, None, None) if self.quiesced_at.is_some() => ProtocolPhase::Stopping,
+            (None, None, None) if self.staged => ProtocolPhase::Gathering,
+            (None, None, None) => ProtocolPhase::Staging,
         }
     }
 }

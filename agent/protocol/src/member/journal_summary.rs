@@ -5,7 +5,7 @@ use lifeboat_crds::mark::Outcome;
 use lifeboat_crds::order::EtcdMemberId;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct MemberLedger {
+pub struct MemberJournalSummary {
     /// The member as it was listed at the beginning.
     pub begun: Option<Option<EtcdMemberId>>,
     /// etcd was about to be stopped.
@@ -18,7 +18,7 @@ pub struct MemberLedger {
     pub ended: Option<Outcome>,
 }
 
-impl MemberLedger {
+impl MemberJournalSummary {
     #[must_use]
     pub const fn with(mut self, record: MemberRecord) -> Self {
         match record {

@@ -4,21 +4,17 @@ use std::time::Duration;
 
 use lifeboat_crds::order::EtcdMemberId;
 
-use super::ledger::MemberLedger;
-use super::next::MemberEffect;
-
-// The names of release 0.1.0.
-#[doc(hidden)]
-pub use self::{MemberDirectoryState as PlacedMember, MemberLock as Lock, PeerHealth as OtherMember};
+use super::journal_summary::MemberJournalSummary;
+use super::next_step::MemberEffect;
 
 #[derive(Clone, Copy, Debug)]
-pub struct MemberSeen<'a> {
-    pub journal: MemberLedger,
+pub struct ObservedMemberRun<'a> {
+    pub journal: MemberJournalSummary,
     /// The cluster as the *other* members answer, linearizable, read just now.
-    pub cluster: ClusterSeen<'a>,
+    pub cluster: ObservedPeers<'a>,
     /// The lock: an etcd key with a lease, taken through the other members.
     pub lock: MemberLock,
-    pub host: MemberHost,
+    pub host: MemberHostState,
     /// Time since etcd of this node was seen to stop; zero while it runs.
     pub stopped_for: Duration,
     /// Time since etcd was started as the new member, or since the executor began where that was later.
@@ -29,18 +25,18 @@ pub struct MemberSeen<'a> {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub enum ClusterSeen<'a> {
+pub enum ObservedPeers<'a> {
     Silent,
     Answers {
         /// All that answered agree on cluster id and leader, and none raised CORRUPT.
         agree: bool,
-        own: OwnEntry,
+        own: OwnMembership,
         others: &'a [PeerHealth],
     },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum OwnEntry {
+pub enum OwnMembership {
     Absent,
     Listed { id: EtcdMemberId, learner: bool, leads: bool },
 }
@@ -62,8 +58,8 @@ pub enum MemberLock {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct MemberHost {
-    pub etcd: MemberEtcd,
+pub struct MemberHostState {
+    pub etcd: EtcdProcessState,
     pub placed: MemberDirectoryState,
     /// etcd would be started with exactly the members and `existing`.
     pub manifest_joins: bool,
@@ -74,7 +70,7 @@ pub struct MemberHost {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum MemberEtcd {
+pub enum EtcdProcessState {
     /// Not at all, and it cannot come back by itself.
     Stopped,
     Runs,

@@ -6,17 +6,21 @@ use lifeboat_crds::NodeName;
 use lifeboat_crds::order::{EtcdClusterId, Order, OrderDigest, OrderedSafety, RestoreId};
 use lifeboat_crds::restore::RestartKubelets;
 
-use crate::seat::{MOST_MEMBERS, Seat};
+use crate::member_index::{MOST_MEMBERS, MemberIndex};
+
+// The names of release 0.1.0.
+#[doc(hidden)]
+pub use self::{OrderTerms as Terms, OrderTermsError as TermsError};
 
 /// Longest time from Quiesce until all members are Prepared: everything is on every disk by then, so whoever is not
 /// there soon is not coming (docs/restore-protocol.md).
 pub const PREPARE_DEADLINE: Duration = Duration::from_secs(120);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Terms {
+pub struct OrderTerms {
     pub restore_id: RestoreId,
     pub order_digest: OrderDigest,
-    pub seat: Seat,
+    pub seat: MemberIndex,
     pub members: usize,
     pub old_cluster_id: EtcdClusterId,
     pub bump_to: i64,
@@ -35,27 +39,27 @@ pub struct Terms {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum TermsError {
-    #[error("this node is not among the members of the order")]
+pub enum OrderTermsError {
+    #[error("this master is not among the members of the order")]
     NoPart,
     #[error("the order has more than nine members")]
     TooMany,
 }
 
-impl Terms {
-    pub fn of(order: &Order, digest: &OrderDigest, node: &NodeName) -> Result<Self, TermsError> {
+impl OrderTerms {
+    pub fn of(order: &Order, digest: &OrderDigest, node: &NodeName) -> Result<Self, OrderTermsError> {
         if order.members.len() > MOST_MEMBERS {
-            return Err(TermsError::TooMany);
+            return Err(OrderTermsError::TooMany);
         }
         let seat_of = |name: &NodeName| order.members.iter().position(|member| member.node_name == *name);
-        let seat = seat_of(node).ok_or(TermsError::NoPart)?;
+        let seat = seat_of(node).ok_or(OrderTermsError::NoPart)?;
         // An author that is no member itself leaves the safety backup to the first.
         let takes_safety = seat_of(&order.author).unwrap_or(0) == seat;
         let seconds = |seconds: i64| Duration::from_secs(u64::try_from(seconds).unwrap_or(0));
         Ok(Self {
             restore_id: order.restore_id.clone(),
             order_digest: digest.clone(),
-            seat: Seat(u8::try_from(seat).map_err(|_| TermsError::TooMany)?),
+            seat: MemberIndex(u8::try_from(seat).map_err(|_| OrderTermsError::TooMany)?),
             members: order.members.len(),
             old_cluster_id: order.old_cluster_id,
             bump_to: order.bump_to,
