@@ -2,6 +2,8 @@
 //!
 //! Never fails a backup: what is missing or wrong becomes a shortfall. Without recipients no key is even read.
 
+use std::io;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use etcd_client::GetOptions;
@@ -10,9 +12,9 @@ use lifeboat_crds::{Reason, TaskError};
 use lifeboat_etcd::client::MemberClient;
 use lifeboat_master::data_volume::at_rest::{AtRestKeys, DecryptError};
 use lifeboat_master::data_volume::stored_object::is_encrypted;
-use lifeboat_master::kubeadm::files::{CollectedFiles, collect_files};
+use lifeboat_master::kubeadm::files::{CollectedFiles, HostFiles, collect_files, essential_files};
 use lifeboat_master::kubeadm::keys::{check_authorities, signing_key_id};
-use lifeboat_master::kubeadm::master::KubeadmMaster;
+use lifeboat_master::kubeadm::master::{AUTHORITIES, KubeadmMaster};
 use lifeboat_master::kubeadm::stored::KUBEADM_CONFIG;
 use serde_json::Value;
 
@@ -22,7 +24,11 @@ use crate::archive::sealed_files::seal_files;
 
 /// Secrets among which the oldest and the newest are tried. etcd reads each of them to list it.
 const LISTED_SECRETS: i64 = 200;
+/// A message has room for some, and for the advice after them.
+const NAMED_FILES: usize = 10;
 const API_DEADLINE: Duration = Duration::from_secs(5);
+
+const AUTHORITIES_FIT: &str = "each CA's key fits its certificate";
 
 /// What was proven, if anything could be.
 type KeyCheck = Result<Option<&'static str>, TaskError>;
@@ -66,17 +72,24 @@ impl BackupRunner {
         let recipients = recipients.ok_or_else(|| left_out(Reason::EncryptionKeyMissing, &unencrypted))?;
         let root = self.host.root.clone();
         let collected = on_thread("reading the master's files", move || (collect_files(&master, &root), master)).await;
-        let (CollectedFiles { files, missing }, master) =
-            collected.map_err(|error| left_out(Reason::HostFailed, &error))?;
-        let data = seal_files(&files, recipients).map_err(|error| left_out(Reason::FilesMissing, &error))?;
+        let (mut collected, master) = collected.map_err(|error| left_out(Reason::HostFailed, &error))?;
+        let data = seal_what_fits(&mut collected, &essential_files(&master), |files| seal_files(files, recipients));
+        let data = data.map_err(|error| left_out(Reason::FilesMissing, &error))?;
+        let external = take_external_keys(&mut collected, &master.pki);
+        let CollectedFiles { files, missing } = collected;
 
         let at_rest = master.at_rest_keys(&files).map_err(wrong);
         let checks = [
             check_completeness(&missing),
-            check_authorities(&master, &files).map(|()| Some("each CA's key fits its certificate")).map_err(wrong),
+            match external.is_empty() {
+                true => check_authorities(&master, &files).map(|()| Some(AUTHORITIES_FIT)).map_err(wrong),
+                false => Ok(None),
+            },
             async { self.check_signing_key(&signing_key_id(&master, &files).map_err(wrong)?).await }.await,
             async { check_secrets(etcd, &master.registry(), revision, &at_rest?).await }.await,
             check_kubeadm_config(etcd, &master.registry()).await,
+            // Last: it never ends, and must not hide a shortfall that can be mended.
+            check_external_keys(&external),
         ];
         let facts = ControlPlaneFacts {
             files: i32::try_from(files.len()).unwrap_or(i32::MAX),
@@ -114,12 +127,60 @@ fn check_completeness(missing: &[String]) -> KeyCheck {
     if missing.is_empty() {
         return Ok(None);
     }
+    let (named, more) = missing.split_at(missing.len().min(NAMED_FILES));
+    let more = if more.is_empty() { String::new() } else { format!(" and {} more", more.len()) };
     let words = format!(
-        "the backup lacks {}. If the master has them, add their directories to agent.host.directories in the chart's \
-         values",
-        missing.join(", ")
+        "the backup lacks {}{more}. Keep a copy yourself for a rebuild. If the master has a file and no cause is \
+         given, the agent cannot see it: add its directory to agent.host.directories in the chart's values",
+        named.join(", ")
     );
     Err(TaskError::new(Reason::FilesMissing, words))
+}
+
+/// Leaves out the largest files that are not `essential` until the rest can be sealed, and notes them as missing.
+fn seal_what_fits(
+    CollectedFiles { files, missing }: &mut CollectedFiles,
+    essential: &[PathBuf],
+    seal: impl Fn(&HostFiles) -> io::Result<String>,
+) -> io::Result<String> {
+    let optional = files.iter().filter(|(path, _)| !essential.contains(path));
+    let mut optional: Vec<_> = optional.map(|(path, file)| (file.content.len() + 1, path.clone())).collect();
+    optional.sort();
+    loop {
+        match seal(files) {
+            Err(_) if !optional.is_empty() => {}
+            sealed => return sealed,
+        }
+        // A quarter of the bytes at a time: one round for each of thousands of files would take minutes.
+        let mut excess = optional.iter().map(|(size, _)| size).sum::<usize>().div_ceil(4);
+        while excess > 0
+            && let Some((size, path)) = optional.pop()
+        {
+            excess = excess.saturating_sub(size);
+            files.remove(&path);
+            missing.push(format!("{} (no room left in the backup)", path.display()));
+        }
+    }
+}
+
+/// Takes the keys of external CAs out of what is missing. As for kubeadm, that is a CA's certificate without its key.
+fn take_external_keys(CollectedFiles { files, missing }: &mut CollectedFiles, pki: &Path) -> Vec<String> {
+    let certified = AUTHORITIES.iter().filter(|name| files.contains_key(&pki.join(format!("{name}.crt"))));
+    let keys: Vec<String> = certified.map(|name| pki.join(format!("{name}.key")).display().to_string()).collect();
+    missing.extract_if(.., |path| keys.contains(path)).collect()
+}
+
+fn check_external_keys(keys: &[String]) -> KeyCheck {
+    if keys.is_empty() {
+        return Ok(None);
+    }
+    let words = format!(
+        "the cluster has an external CA: the master has no {}, so no backup can hold that key. The other files are in \
+         the backup. `lifeboat rebuild` works only if you bring the key, with --pki DIR. If that is as you want it, \
+         silence the alert LifeboatNotRebuildable for reason=NotSupported",
+        keys.join(" or ")
+    );
+    Err(TaskError::new(Reason::NotSupported, words))
 }
 
 async fn check_kubeadm_config(etcd: &MemberClient, registry: &str) -> KeyCheck {
@@ -136,7 +197,9 @@ async fn check_kubeadm_config(etcd: &MemberClient, registry: &str) -> KeyCheck {
 async fn check_secrets(etcd: &MemberClient, registry: &str, revision: i64, keys: &AtRestKeys) -> KeyCheck {
     let get = async |key: Vec<u8>, options| {
         let answer = etcd.bounded(etcd.inner().get(key, options)).await;
-        let mut found = answer.map_err(|error| wrong(format!("no Secret could be tried: {error}")))?.take_kvs();
+        let mut found = answer
+            .map_err(|error| wrong(format!("etcd gave no Secret to test the encryption keys with: {error}")))?
+            .take_kvs();
         found.retain(|secret| secret.mod_revision() <= revision);
         found.sort_by_key(etcd_client::KeyValue::mod_revision);
         Ok::<_, TaskError>(found)
@@ -159,4 +222,48 @@ async fn check_secrets(etcd: &MemberClient, registry: &str, revision: i64, keys:
         };
     }
     Ok(proven)
+}
+
+#[cfg(test)]
+mod tests {
+    use lifeboat_master::kubeadm::files::HostFile;
+
+    use super::*;
+
+    fn collected(sizes: &[(&str, usize)], missing: &[&str]) -> CollectedFiles {
+        let files = sizes.iter().map(|(path, size)| (PathBuf::from(path), HostFile::private(vec![0; *size])));
+        CollectedFiles { files: files.collect(), missing: missing.iter().map(|path| (*path).to_owned()).collect() }
+    }
+
+    #[test]
+    fn the_largest_settings_make_room_and_keys_never_do() {
+        let seal_within = |room: usize| {
+            let mut found = collected(&[("/ca.key", 500), ("/audit", 10), ("/geo", 400), ("/map", 300)], &[]);
+            let sealed = seal_what_fits(&mut found, &["/ca.key".into()], |files| {
+                let fits = files.values().map(|file| file.content.len()).sum::<usize>() <= room;
+                fits.then(|| format!("{:?}", files.keys())).ok_or(io::Error::other("too large"))
+            });
+            (sealed.ok(), found.missing)
+        };
+        assert_eq!(seal_within(1210).1, [""; 0]);
+        let (sealed, missing) = seal_within(600);
+        assert_eq!(sealed.as_deref(), Some(r#"["/audit", "/ca.key"]"#));
+        assert_eq!(missing, ["/geo (no room left in the backup)", "/map (no room left in the backup)"]);
+        assert_eq!(seal_within(499).0, None);
+    }
+
+    #[test]
+    fn the_advice_survives_a_long_list_of_files() {
+        let words = check_completeness(&vec!["/etc/haproxy/a-map".to_owned(); 900]).unwrap_err().message;
+        assert!(words.contains("and 890 more") && words.contains("agent.host.directories"), "{words}");
+    }
+
+    #[test]
+    fn a_ca_without_its_key_is_external_and_one_without_both_files_is_missing() {
+        let mut found = collected(&[("/pki/ca.crt", 1)], &["/pki/ca.key", "/pki/etcd/ca.crt", "/pki/etcd/ca.key"]);
+        let shortfall = check_external_keys(&take_external_keys(&mut found, Path::new("/pki"))).unwrap_err();
+        assert_eq!(shortfall.reason(), Reason::NotSupported);
+        assert!(shortfall.message.contains("no /pki/ca.key,") && shortfall.message.contains("--pki"), "{shortfall:?}");
+        assert_eq!(found.missing, ["/pki/etcd/ca.crt", "/pki/etcd/ca.key"]);
+    }
 }

@@ -20,6 +20,8 @@ use crate::host::static_pod::{PodContainer, PodVolumeSource, StaticPod, cleaned,
 /// Settings have some KiB; a larger file is data or a program.
 const LARGEST_FILE: u64 = 256 << 10;
 pub const LARGEST_TOTAL: u64 = 4 << 20;
+/// Header and padding of a file in a tar. Uncounted, many tiny files would make one that is too large to be unpacked.
+const FILE_OVERHEAD: u64 = 1 << 10;
 
 /// No file of the master: what the API server's certificate is good for. kubeadm does not know names added by hand.
 pub const API_NAMES: &str = "/etc/kubernetes/apiserver-names.txt";
@@ -111,6 +113,14 @@ pub fn collect_files(master: &KubeadmMaster, root: &HostRoot) -> CollectedFiles 
     collector.collected
 }
 
+/// What a backup keeps, whatever else has no room in it: the keys, and the static pods, which say where they belong.
+pub fn essential_files(master: &KubeadmMaster) -> Vec<PathBuf> {
+    let pods = master.manifests.keys().map(|name| Path::new(kubelet::DEFAULT_MANIFEST_DIR).join(name));
+    let signing_key = master.api_server.host_path_of("service-account-signing-key-file");
+    let encryption = master.encryption_config().map(Path::to_owned);
+    master.shared_keys().into_iter().chain(signing_key).chain(encryption).chain(pods).collect()
+}
+
 /// `given`, and from this host whatever else the static pods need.
 pub fn complete_files(master: &KubeadmMaster, root: &HostRoot, given: HostFiles) -> CollectedFiles {
     FileCollector::run(master, root, given).collected
@@ -133,7 +143,10 @@ impl<'c> FileCollector<'c> {
         for path in master.shared_keys() {
             collector.take(&path, true);
         }
-        for pod in master.manifests.values().filter_map(|text| parse_static_pod(text).ok()) {
+        let mut pods: Vec<_> = master.manifests.values().filter_map(|text| parse_static_pod(text).ok()).collect();
+        // The control plane first, so that other pods cannot use up the room for its files.
+        pods.sort_by_key(|pod| !is_of_kubernetes(pod));
+        for pod in pods {
             collector.take_pod(&pod);
         }
         collector
@@ -141,7 +154,7 @@ impl<'c> FileCollector<'c> {
 
     fn take_pod(&mut self, pod: &StaticPod) {
         // Kubernetes' own programs name all that they read. Others, such as haproxy, just find it mounted.
-        let names_all = PROGRAMS.iter().any(|program| pod.container_running(program).is_some());
+        let names_all = is_of_kubernetes(pod);
         for container in &pod.containers {
             let arguments = parse_arguments(container, Some("ETCD_"));
             for (flag, value) in arguments.pairs() {
@@ -199,8 +212,8 @@ impl<'c> FileCollector<'c> {
         if !files.contains_key(path) {
             match HostFile::read(&self.root.resolve(path)) {
                 Ok(None) => {}
-                Ok(Some(file)) if self.bytes + file.content.len() as u64 <= LARGEST_TOTAL => {
-                    self.bytes += file.content.len() as u64;
+                Ok(Some(file)) if self.bytes + file.content.len() as u64 + FILE_OVERHEAD <= LARGEST_TOTAL => {
+                    self.bytes += file.content.len() as u64 + FILE_OVERHEAD;
                     files.insert(path.to_owned(), file);
                 }
                 Ok(Some(_)) => missing.push(format!("{} (beyond {} MiB in all)", path.display(), LARGEST_TOTAL >> 20)),
@@ -214,6 +227,10 @@ impl<'c> FileCollector<'c> {
         self.visited.insert(path.to_owned());
         files.get(path)
     }
+}
+
+fn is_of_kubernetes(pod: &StaticPod) -> bool {
+    PROGRAMS.iter().any(|program| pod.container_running(program).is_some())
 }
 
 /// Values of the fields by which kubeconfigs and the configurations of Kubernetes and etcd name files.

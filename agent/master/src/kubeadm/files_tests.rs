@@ -31,7 +31,10 @@ fn collect(flags: &[&str], more: &[(&str, &str)]) -> (Vec<String>, Vec<String>) 
 
     let bare = tempfile::tempdir().unwrap();
     let elsewhere = complete_files(&master, &HostRoot::new(bare.path()), files.clone());
-    assert_eq!(elsewhere.missing.len(), missing.len(), "a bare machine misses {:?}", elsewhere.missing);
+    // A mounted directory is not missed where some of its files are given.
+    let needed = missing.iter().filter(|words| !(words.starts_with("/etc/haproxy/") && words.contains("beyond")));
+    assert_eq!(elsewhere.missing.len(), needed.count(), "a bare machine misses {:?}", elsewhere.missing);
+    assert!(essential_files(&master).iter().all(|path| files.contains_key(path)));
     let pods = master.manifests.keys().map(|name| Path::new(kubelet::DEFAULT_MANIFEST_DIR).join(name));
     assert!(master.shared_keys().into_iter().chain(pods).all(|path| files.remove(&path).is_some()));
     (files.keys().map(|path| path.display().to_string().replace("/etc/kubernetes/", "")).collect(), missing)
@@ -77,4 +80,13 @@ fn other_static_pods_bring_what_they_mount() {
 fn a_file_beyond_the_limit_is_named() {
     let (_, missing) = collect(&["--token-auth-file=/etc/kubernetes/pki/big"], &[("pki/big", &"x".repeat(300 << 10))]);
     assert_eq!(missing, ["/etc/kubernetes/pki/big (larger than 256 KiB)"]);
+}
+
+#[test]
+fn another_pod_cannot_use_up_the_room_of_the_api_server() {
+    let (large, names) = ("x".repeat(250 << 10), (0..17).map(|n| format!("/etc/haproxy/{n}")).collect::<Vec<_>>());
+    let mut more = vec![("manifests/haproxy.yaml", HAPROXY), ("pki/tokens", &large)];
+    more.extend(names.iter().map(|name| (name.as_str(), large.as_str())));
+    let (files, missing) = collect(&["--token-auth-file=/etc/kubernetes/pki/tokens"], &more);
+    assert!(files.contains(&"pki/tokens".to_owned()) && missing.len() == 2, "{missing:?}");
 }
