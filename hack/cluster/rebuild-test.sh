@@ -6,7 +6,7 @@
 . "$(dirname "$0")/journey.sh"
 . "$here/rebuilding.sh"
 
-# Three masters, a worker with a pod, and a location with two recipients.
+# Three masters, a worker with a pod, a location with two recipients, and a second one that no command names.
 set_up() {
   local machine
   "$here/../cluster.sh" down
@@ -18,6 +18,9 @@ set_up() {
   k patch etcdbl/store --type merge > /dev/null \
     --patch "{\"spec\": {\"encryption\": {\"recipients\": [\"$(age-keygen -y "$kit/first.key")\", \"$(age-keygen -y "$kit/second.key")\"]}}}"
   k get etcdbl/store secret/store configmap/store --output yaml > "$kit/store.yaml"
+  mkdir -p "$store/data/second"
+  k get etcdbl/store --output json |
+    jq '{apiVersion, kind, metadata: {name: "second"}, spec: (.spec | del(.encryption) | .s3.bucket = "second")}' | k create --filename - > /dev/null
 
   "$here/../cluster.sh" boot $worker
   within $worker kubeadm join --config /etc/kubeadm/config.yaml > /dev/null 2>&1 || fail "the worker does not join"
@@ -45,12 +48,16 @@ spec:
   volumes: [{name: a, hostPath: {path: /etc/kubernetes/balancer.cfg, type: File}}]
 YAML
   done
+  k wait etcdbl/second --for condition=Writable --timeout 120s > /dev/null
   back_up_now FilesMissing
   for machine in "${machines[@]}"; do within "$machine" sh -c 'echo global > /etc/kubernetes/balancer.cfg'; done
   back_up_now Succeeded
   proven=$(jq --raw-output '.payload.controlPlane.proven | join("; ")' "$(newest_manifest)")
   [[ $proven == *"accepts tokens"*"encryption configuration reads Secrets"* ]] || fail "not proven: $proven"
   measured "proven with the backup" "$proven"
+  bring master-0 store.yaml
+  at master-0 "/opt/lifeboat/bin/lifeboat kit --location store.yaml" > "$kit/kit.txt" || fail "no disaster kit"
+  grep -qF -- "rebuild --location store.yaml --trust-keys kit.txt" "$kit/kit.txt" || fail "the kit trusts no key"
 }
 
 refusals() {
@@ -69,19 +76,27 @@ refusals() {
   lose new-3
 }
 
-# Killed after each step, before the journal has it; and in the middle of each.
+# By the kit's own line. Killed after each step, before the journal has it; and in the middle of each.
 old_names() {
-  local said
+  local said line
+  line=$(printed "lifeboat rebuild" "$(cat "$kit/kit.txt")" | grep -vF -- --approve)
   lose "${machines[@]}"
   for machine in "${machines[@]}"; do program=$killable new_machine "$machine"; done
-  said=$(at master-0 "$rebuild $from_store") || fail "no plan"
+  said=$(at master-0 "${line/KEYFILE/second.key} $unverified") || fail "no plan"
+  [[ $said == *"Warning: the newest backup was taken only"* ]] || fail "no warning that this may be a drill: $said"
   said=$(killed_throughout master-0 "$(printed --approve "$said")")
-  killed_throughout master-1 "$(printed --join "$said")" > /dev/null
-  at master-2 "$(printed --join "$said")" > /dev/null || fail "master-2 does not join"
+  [[ $said == *"five minutes"*"systemctl restart kubelet"*" --join "* ]] || fail "the workers do not come before the joins: $said"
   at $worker "$(printed systemctl "$said")"
+  line=$(printed --join "$said")
+  killed_throughout master-1 "$line" > /dev/null
+  # Begun with one master, ended with another.
+  ! at master-2 "echo StartKubelet > crash && LIFEBOAT_CRASH_FILE=crash $line" > /dev/null 2>&1 || fail "master-2 was not killed"
+  said=$(at master-2 "${line/--join $(address_of master-0)/--join $(address_of master-1)}") || fail "master-2 does not join"
+  [[ $said == *"etcd at https://$(address_of master-1):"* ]] || fail "another --join is ignored: $said"
   is_back "${machines[@]}"
   backs_up
   at master-0 "$rebuild $from_store --approve" | grep -- --join > /dev/null || fail "once more, it does not say the same"
+  [ "$(taken_over second .rebuild.apiServer)" = "\"$(address_of master-0):6443\"" ] || fail "the second location was not taken over"
 }
 
 # Other names, addresses and endpoint. Then two old masters come back, enough for a quorum.
@@ -95,9 +110,14 @@ new_names() {
   ! at new-6 "echo RestoreData > crash && LIFEBOAT_CRASH_FILE=crash $rebuild $from_store --approve" > /dev/null 2>&1 || fail "it was not killed"
   # As the CIS benchmark wants it.
   within new-3 chown 999:999 /var/lib/etcd
-  began=$SECONDS
+  within new-3 install /dev/stdin /root/killable < "$killable"
+  ! at new-3 "echo MoveEndpoint > crash && LIFEBOAT_CRASH_FILE=crash ./killable rebuild $unverified $from_store --endpoint $endpoint --approve" \
+    > /dev/null 2>&1 || fail "new-3 was not killed"
   said=$(at new-3 "$rebuild $from_store --endpoint $endpoint --approve") || fail "no first master"
-  measured "the first master" "$((SECONDS - began)) s"
+  [[ $said == *"static pods: done"*"] write the new endpoint"* ]] || fail "it was not killed as it moved the endpoint: $said"
+  # The worker is still cut off, so its lease is old.
+  refused "give another --node-name" at new-4 "$rebuild $from_store --join $(address_of new-3) --node-name $worker"
+  at $worker "$(printed systemctl "$said")"
   refused "meanwhile this cluster was rebuilt at $endpoint" at new-6 "$rebuild $from_store --approve"
   lose new-6
   refused "still answers at $endpoint" at new-4 "$rebuild $from_store --approve"
@@ -106,7 +126,6 @@ new_names() {
   joining=$!
   at new-5 "$(printed --join "$said")" > /dev/null && wait $joining || fail "a master does not join"
   measured "two more at once" "$((SECONDS - began)) s"
-  at $worker "$(printed systemctl "$said")"
   is_back new-3 new-4 new-5
   for map in kube-system/kubeadm-config kube-public/cluster-info kube-system/kube-proxy; do
     [[ $(kubectl --namespace "${map%/*}" get configmap "${map#*/}" --output yaml) == *"$endpoint"* ]] || fail "$map has the old endpoint"
@@ -123,12 +142,12 @@ new_names() {
 
 old_masters_return() {
   local owners since
-  owners=$(jq --compact-output .payload.takenOver "$store"/data/backups/*/owner.json)
+  owners=$(taken_over backups)
   since=$(date -u +%Y-%m-%dT%H:%M:%SZ)
   for machine in master-0 master-1; do "$here/machine.sh" start $machine; done
-  is_told() { [[ $(k --server "https://$(address_of master-0):6443" get etcdbl --output wide) == *"rebuilt on other machines"* ]]; }
+  is_told() { [[ $(k --server "https://$(address_of master-0):6443" get etcdbl/store --output wide) == *"rebuilt on other machines"* ]]; }
   PAUSE=5 eventually 420 "the old masters to say that they were replaced" is_told
-  [ "$(jq --compact-output .payload.takenOver "$store"/data/backups/*/owner.json)" = "$owners" ] || fail "the location changed hands"
+  [ "$(taken_over backups)" = "$owners" ] || fail "the location changed hands"
   [ -z "$(jq --arg since "$since" '.payload | select(.startTime > $since) | .snapshot.nodeName | select(startswith("master-"))' \
     "$store"/data/backups/*/backups/*/manifest.json)" ] || fail "an old master wrote a backup"
   is_back new-3 new-4 new-5
@@ -137,7 +156,7 @@ old_masters_return() {
 
 # The release knows nothing of the files, and its own archives lack them.
 released_program() {
-  local id directory
+  local id directory said
   k patch etcdbs/$schedule --type merge --patch '{"spec": {"suspend": true}}' > /dev/null
   build_release
   bring new-3 released released.yaml keys ca.pem
@@ -150,6 +169,11 @@ released_program() {
   old unpin "$id" > /dev/null
   old delete "$id" --yes > /dev/null
   [ "$(ls "$directory")" = expired.json ] || fail "the release leaves behind: $(ls "$directory")"
+  said=$(old retention --keep-last 1 --minimum-healthy 1 --apply --yes) || fail "the release's retention fails: $said"
+  id=$(sed -n 's/ was deleted$//p' <<< "$said" | tail -n 1)
+  [ -n "$id" ] || fail "the release's retention deletes no new archive: $said"
+  [ -z "$(find "$store/data" -path "*/$id/*" -type f ! -name expired.json)" ] || fail "the release's retention leaves files of $id behind"
+  unpacked "$(newest_manifest)" etc/kubernetes/pki/ca.key | cmp - "$kit/pki/ca.key" || fail "the archive that it keeps lacks its files"
   old create > /dev/null
 
   lose new-3 new-4 new-5
@@ -172,17 +196,24 @@ from_a_file() {
   is_back new-3
 }
 
-# Each backup has the CA of its time.
+# Each backup has the CA of its time. The machine is wiped as Lifeboat advises, and rebuilt as in a drill.
 rotated_ca() {
-  local before
+  local before said owners began
   by_hand() { at new-3 "./lifeboat backup create --location store.yaml --control-plane-files" > /dev/null; }
   by_hand
   before=$(newest_manifest)
   at new-3 "cp other/ca.* /etc/kubernetes/pki && kubeadm certs renew all" > /dev/null
   by_hand
   unpacked "$before" etc/kubernetes/pki/ca.key | cmp - "$kit/pki/ca.key" || fail "the older backup has another CA"
-  at new-3 "kubeadm reset --force" > /dev/null 2>&1
-  at new-3 "$rebuild $from_store --approve && cmp other/ca.key /etc/kubernetes/pki/ca.key" > /dev/null || fail "no master with the new CA"
+  refused "$wipe" at new-3 "$rebuild $from_store"
+  at new-3 "${wipe/reset/reset --force}" > /dev/null 2>&1
+  said=$(at new-3 "$rebuild $from_store --backup $(basename "$(dirname "$before")")") || fail "no plan from the older backup"
+  [[ $said != *"Warning: ca.crt"* ]] || fail "the older backup's CA is not that of its snapshot: $said"
+  owners=$(taken_over backups; taken_over second) began=$SECONDS
+  at new-3 "$rebuild $from_store --leave-location --approve && cmp other/ca.key /etc/kubernetes/pki/ca.key" > /dev/null ||
+    fail "no master with the new CA"
+  measured "the first master" "$((SECONDS - began)) s"
+  [ "$(taken_over backups; taken_over second)" = "$owners" ] || fail "a drill took a location over"
   refused "unknown authority" kubectl get nodes
   at new-3 "kubectl --kubeconfig /etc/kubernetes/admin.conf get secret payment" > /dev/null || fail "the new CA lets nobody in"
 }

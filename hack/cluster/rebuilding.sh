@@ -10,6 +10,7 @@ worker=worker-9
 unverified="--ignore-preflight-errors SystemVerification"
 rebuild="./lifeboat rebuild $unverified"
 from_store="--location store.yaml --identity second.key"
+wipe="kubeadm reset --skip-phases remove-etcd-member && rm -rf /var/lib/etcd/member"
 from_files="--pki pki --encryption-provider-config api/encryption.yaml"
 
 # at MACHINE LINE: as root types it there. What it prints is kept, to be searched for keys.
@@ -21,7 +22,7 @@ printed() { grep -E '^  [./a-z]' <<< "$2" | grep -F -- "$1"; }
 new_machine() {
   LIFEBOAT_BARE=yes "$here/../cluster.sh" boot "$1"
   within "$1" install /dev/stdin /root/lifeboat < "$program"
-  bring "$1" store.yaml second.key
+  bring "$1" store.yaml second.key kit.txt
 }
 lose() {
   local machine
@@ -53,6 +54,7 @@ back_up_now() { # back_up_now REASON: and sees that the schedule says this of it
   PAUSE=1 eventually 150 "the condition Rebuildable to say $1" is_rebuildable "$1"
 }
 newest_manifest() { find "$store/data" -name manifest.json -printf '%T@ %p\n' | sort -n | tail -n 1 | cut -d' ' -f2; }
+taken_over() { jq --compact-output ".payload.takenOver${2:-}" "$store/data/$1"/*/owner.json; } # taken_over BUCKET [FIELD]
 # unpacked MANIFEST FILE: by stock tools, as the reference says it.
 unpacked() { jq -r .payload.controlPlane.data "$1" | base64 -d | age -d -i "$kit/first.key" | zstd -d | tar -x --to-stdout "$2"; }
 

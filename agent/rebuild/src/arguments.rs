@@ -22,7 +22,7 @@ pub struct RebuildArguments {
     /// Carry the plan out.
     #[arg(long)]
     pub(crate) approve: bool,
-    /// Make this machine a further master, beside the one at this address that was rebuilt first.
+    /// Add this machine as a master to the rebuilt one at this address.
     #[arg(long, value_name = "ADDRESS", value_parser = parse_address,
         conflicts_with_all = ["endpoint", "file", "old_masters_gone", "leave_location"])]
     pub(crate) join: Option<IpAddr>,
@@ -45,7 +45,8 @@ pub struct RebuildArguments {
     #[arg(long, value_name = "FILE")]
     pub(crate) encryption_provider_config: Option<PathBuf>,
     /// For kubeadm: an InitConfiguration with this machine's nodeRegistration (CRI socket, flags of the kubelet). A
-    /// ClusterConfiguration or KubeletConfiguration in it is used instead of the backup's.
+    /// ClusterConfiguration or KubeletConfiguration in it is used instead of the backup's. A node-ip or provider-id in
+    /// it must be this machine's.
     #[arg(long, value_name = "FILE")]
     pub(crate) kubeadm_config: Option<PathBuf>,
     /// Checks of kubeadm that may fail, as for `kubeadm init`.
@@ -55,7 +56,8 @@ pub struct RebuildArguments {
     /// plane, there will be two.
     #[arg(long)]
     pub(crate) old_masters_gone: bool,
-    /// Leave all locations to the old masters: for a drill, in a network that reaches nothing else of the cluster.
+    /// For a drill: take over no location, so that the real masters go on backing up. This machine must reach nothing
+    /// of the real cluster but its store.
     #[arg(long)]
     pub(crate) leave_location: bool,
     /// Directory of Lifeboat's state on this host, as agent.stateDir in the chart's values.
@@ -121,8 +123,9 @@ impl RebuildArguments {
         match differences.into_iter().find(|(_, differs)| *differs) {
             None => Ok(()),
             Some((flag, _)) => Err(RebuildError::Refused(format!(
-                "{flag} differs from the plan above, which was begun on this machine. Give the flags of that plan, or \
-                 start over: `kubeadm reset` removes the control plane and etcd's data from this machine"
+                "{flag} differs from the plan above, which was begun on this machine. To go on, give the flags of \
+                 that plan. {}",
+                plan.how_to_start_over()
             ))),
         }
     }
@@ -135,7 +138,7 @@ pub fn parse_dns_name(text: &str) -> Result<String, String> {
         is_plain && !label.is_empty() && label.trim_matches('-') == label
     };
     let is_name = name.len() <= 253 && name.split('.').all(is_label);
-    is_name.then_some(name).ok_or_else(|| format!("{text:?} is no name of letters, digits, dashes and dots"))
+    is_name.then_some(name).ok_or_else(|| format!("{text:?} is not a DNS name (letters, digits, dashes and dots)"))
 }
 
 /// Messages name masters with their ports.

@@ -1,5 +1,6 @@
 //! This machine's member of etcd: started alone on the restored data, or added to the one that was. Network.
 
+use std::net::IpAddr;
 use std::path::Path;
 
 use etcd_client::MemberAddOptions;
@@ -14,6 +15,8 @@ use lifeboat_restore::member::manifest::joining_manifest;
 
 use crate::error::RebuildError;
 use crate::machine::{add_static_pod, etcd_directories};
+use crate::plan::{MasterRole, RebuildPlan};
+use crate::static_pods::url_at;
 use crate::waiting::wait_for;
 
 pub async fn connect(url: &str, pki: &Path) -> Result<MemberClient, RebuildError> {
@@ -21,6 +24,33 @@ pub async fn connect(url: &str, pki: &Path) -> Result<MemberClient, RebuildError
         ["ca.crt", "healthcheck-client.crt", "healthcheck-client.key"].map(|name| pki.join("etcd").join(name));
     let tls = Some(TlsFiles { ca, cert, key, others: Vec::new() });
     Ok(MemberClient::connect(&EtcdEndpoint { url: url.to_owned(), tls }).await?)
+}
+
+/// The member that `--join` names.
+pub async fn fetch_joined(url: &str, pki: &Path) -> Result<(MemberClient, MemberStatus), RebuildError> {
+    let etcd = connect(url, pki).await?;
+    let status = fetch_member(&etcd).await.map_err(|error| {
+        RebuildError::Refused(format!(
+            "no etcd of this cluster answers at {url} ({}). --join takes the address of a master that is rebuilt \
+             already. If there is none, leave --join out: this machine then becomes the first",
+            error.words()
+        ))
+    })?;
+    Ok((etcd, status))
+}
+
+/// Lets a join that was begun go on with the master at `address`: the one that it began with may have died.
+pub async fn redirect_join(plan: &mut RebuildPlan, address: IpAddr, pki: &Path) -> Result<(), RebuildError> {
+    let start_over = plan.how_to_start_over();
+    let MasterRole::Joining { etcd_url, cluster_id, .. } = &mut plan.role else { return Ok(()) };
+    let url = url_at(std::slice::from_ref(etcd_url), address, 2379);
+    if url != *etcd_url && fetch_joined(&url, pki).await?.1.cluster_id.0 != *cluster_id {
+        return Err(RebuildError::Refused(format!(
+            "this machine began to join {etcd_url}, but {address} is a master of another rebuild. {start_over}"
+        )));
+    }
+    *etcd_url = url;
+    Ok(())
 }
 
 /// A member that has run must not come back without its data: it would forget its votes. One that was only announced

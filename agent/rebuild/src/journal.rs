@@ -62,6 +62,11 @@ impl RebuildDirectory {
         self.scratch("snapshot.db")
     }
 
+    /// What a joining machine asks the running etcd with, before it has certificates of its own.
+    pub fn joining_pki(&self) -> PathBuf {
+        self.scratch("pki")
+    }
+
     /// `admin.conf`, for this machine's own API server.
     pub fn kubeconfig(&self) -> PathBuf {
         self.scratch("admin.conf")

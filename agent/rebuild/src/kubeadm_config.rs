@@ -1,5 +1,6 @@
 //! The configuration that kubeadm's phases get: the cluster's own, with this machine's name and address. Pure.
 
+use std::net::IpAddr;
 use std::path::Path;
 
 use lifeboat_master::host::kubelet::DEFAULT_MANIFEST_DIR;
@@ -99,13 +100,44 @@ impl KubeadmConfig {
     /// Else the kubelet takes the address of the default route. A `node-ip` that people gave stays.
     pub fn set_node_address(&mut self, machine: &MachineIdentity) {
         let is_map = self.init["apiVersion"] == "kubeadm.k8s.io/v1beta3";
+        let is_given = self.kubelet_flag("node-ip").is_some();
         let flags = field(&mut self.init, &["nodeRegistration", "kubeletExtraArgs"]);
-        let is_listed = flags.as_array().is_some_and(|flags| flags.iter().any(|flag| flag["name"] == "node-ip"));
-        match (is_listed || flags.get("node-ip").is_some(), is_map) {
+        match (is_given, is_map) {
             (true, _) => {}
             (false, true) => *field(flags, &["node-ip"]) = json!(machine.address),
             (false, false) => add_to_list(flags, json!({"name": "node-ip", "value": machine.address})),
         }
+    }
+
+    /// Refuses a file that was written for another machine, as the first master's is when it is copied to the others.
+    /// `taken_ids` are the provider ids of the running masters.
+    pub fn check_machine(
+        &self,
+        name: &str,
+        is_own: impl Fn(&IpAddr) -> bool,
+        taken_ids: &[&str],
+    ) -> Result<(), String> {
+        let has_foreign_address = |value: &str| {
+            let mut addresses = value.split(',').filter_map(|address| address.trim().parse::<IpAddr>().ok());
+            addresses.any(|address| !address.is_unspecified() && !is_own(&address))
+        };
+        let refuse_if = |flag: &str, is_foreign: &dyn Fn(&str) -> bool| match self.kubelet_flag(flag) {
+            Some(value) if !value.is_empty() && is_foreign(value) => Err(format!(
+                "the file of --kubeadm-config gives the kubelet {flag}={value}, which is not this machine's: correct \
+                 the file on this machine"
+            )),
+            Some(_) | None => Ok(()),
+        };
+        refuse_if("node-ip", &has_foreign_address)?;
+        refuse_if("provider-id", &|id| taken_ids.contains(&id))?;
+        refuse_if("hostname-override", &|other| !other.eq_ignore_ascii_case(name))
+    }
+
+    /// A map up to v1beta3, a list since.
+    fn kubelet_flag(&self, name: &str) -> Option<&str> {
+        let flags = &self.init["nodeRegistration"]["kubeletExtraArgs"];
+        let listed = flags.as_array().and_then(|flags| flags.iter().rfind(|flag| flag["name"] == name));
+        listed.map_or(&flags[name], |flag| &flag["value"]).as_str()
     }
 
     /// JSON is YAML, and leaves no doubt whether `on` or `0755` is text.
@@ -152,6 +184,24 @@ mod tests {
             config.set_node_address(&machine);
             config.set_node_address(&MachineIdentity { address: [192, 0, 2, 2].into(), ..machine.clone() });
             assert_eq!(config.init["nodeRegistration"]["kubeletExtraArgs"], flags);
+        }
+    }
+
+    #[test]
+    fn kubelet_flags_of_another_machine_are_refused() {
+        for (flag, own, foreign) in [
+            ("node-ip", "192.0.2.2,::", "192.0.2.2,2001:db8::1"),
+            ("provider-id", "aws:///i-2", "aws:///i-1"),
+            ("hostname-override", "Second", "first"),
+        ] {
+            for (value, is_own) in [(own, true), (foreign, false)] {
+                for flags in [json!({flag: value}), json!([{"name": flag, "value": value}])] {
+                    let init = json!({"kind": "InitConfiguration", "nodeRegistration": {"kubeletExtraArgs": flags}});
+                    let config = KubeadmConfig::parse([init.to_string().as_str(), &cluster("v1beta4", "")]).unwrap();
+                    let checked = config.check_machine("second", IpAddr::is_ipv4, &["aws:///i-1"]);
+                    assert_eq!(checked.is_ok(), is_own, "{init}");
+                }
+            }
         }
     }
 

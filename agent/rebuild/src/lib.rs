@@ -50,7 +50,7 @@ pub async fn run_rebuild(
     let mut show = |text: &str| drop(out.write_all(text.as_bytes()).and_then(|()| out.flush()));
     let ran = cancel.run_until_cancelled(Box::pin(rebuild(arguments, &directory, &mut show, cancel))).await;
     let tidied = directory.tidy();
-    ran.unwrap_or_else(|| Err(RebuildError::failed("interrupted; the same command goes on"))).and(tidied)
+    ran.unwrap_or_else(|| Err(RebuildError::failed("interrupted. Run the same command again to go on"))).and(tidied)
 }
 
 async fn rebuild(
@@ -70,6 +70,9 @@ async fn rebuild(
         None => RebuildJournal { plan: survey::make_plan(arguments, directory, cancel).await?, done: Vec::new() },
     };
     if journal.next_step().is_some() {
+        if let Some(address) = arguments.join {
+            etcd_member::redirect_join(&mut journal.plan, address, &directory.joining_pki()).await?;
+        }
         show(&screen::plan_text(&journal, Timestamp::now()));
         arguments.check_same(&journal.plan)?;
         // Once etcd runs here, what answers at the endpoint may be this machine.
@@ -89,7 +92,9 @@ async fn rebuild(
         show(&format!("[{}/{}] {}\n", journal.done.len() + 1, journal.plan.steps().len(), step.words()));
         let run = RebuildRun::new(&journal.plan, arguments, directory, cancel)?;
         run.carry_out(step).await.map_err(|error| {
-            RebuildError::Failed(format!("{error}\nWhen that is mended, the same command goes on from this step."))
+            RebuildError::Failed(format!(
+                "{error}\nMend that, then run the same command again: it goes on from this step."
+            ))
         })?;
         journal.done.push(step);
         directory.write_journal(&journal)?;

@@ -32,8 +32,9 @@ pub async fn fetch_last_rebuild(
     let me = &read_or_mint_host_id(state_dir).map_err(RebuildError::failed)?;
     let ClusterArchives { store, cluster, cancel, .. } = archives;
     let record = OwnershipChecker { store: store.as_ref(), cluster, me, patience: PATIENCE, cancel }.fetch().await;
-    let record =
-        record.inspect_err(|error| print_remark(&printable(&format!("earlier rebuilds are not known: {error}"))));
+    let record = record.inspect_err(|error| {
+        print_remark(&printable(&format!("cannot tell whether this cluster was rebuilt before: {error}")))
+    });
     Ok(record.ok().flatten().and_then(|record| record.taken_over?.rebuild))
 }
 

@@ -12,7 +12,7 @@ use lifeboat_master::host::kubelet::DEFAULT_MANIFEST_DIR;
 use lifeboat_master::host::pod_document::PodDocument;
 use lifeboat_master::host::servers::{ManifestServers, PROGRAMS};
 use lifeboat_master::kubeadm::files::HostFile;
-use lifeboat_master::kubeadm::master::{KubeadmMaster, kubeconfig_path};
+use lifeboat_master::kubeadm::master::{KubeadmMaster, WIPE_MASTER, kubeconfig_path};
 
 use crate::arguments::{RebuildArguments, parse_dns_name};
 use crate::error::RebuildError;
@@ -38,15 +38,20 @@ pub fn runs_control_plane() -> bool {
 pub fn refuse_old_data(etcd: &EtcdDirectories) -> Result<(), RebuildError> {
     let has_files = |path: &Path| path.read_dir().is_ok_and(|mut entries| entries.next().is_some());
     match [etcd.member(), etcd.wal()].into_iter().find(|path| has_files(path)) {
-        Some(path) => Err(not_bare(&format!("has data of etcd in {}, perhaps newer than any backup", path.display()))),
+        Some(path) => Err(RebuildError::Refused(format!(
+            "this machine has data of etcd in {}, perhaps newer than any backup. Move that directory away, or remove \
+             it if you are sure that it is not needed",
+            path.display()
+        ))),
         None => Ok(()),
     }
 }
 
 fn not_bare(what: &str) -> RebuildError {
     RebuildError::Refused(format!(
-        "this machine {what}, and a rebuild is for bare machines. Masters that are still there are restored by \
-         `lifeboat restore start`. If nothing on this one is needed, `kubeadm reset` makes it bare"
+        "this machine {what}, and a rebuild is for bare machines. To restore masters that still exist, use \
+         `lifeboat restore start`. If this machine belongs to no working cluster and nothing on it is needed, wipe it \
+         with {WIPE_MASTER}"
     ))
 }
 
@@ -55,18 +60,23 @@ pub fn find_identity(arguments: &RebuildArguments, masters: &[IpAddr]) -> Result
     let host_name = || parse_dns_name(&rustix::system::uname().nodename().to_string_lossy());
     let name = arguments.node_name.clone().map_or_else(host_name, Ok);
     let name = name.map_err(|words| RebuildError::Refused(format!("the host name {words}: give --node-name")))?;
-    let is_own = |address: &IpAddr| source_towards(*address) == Some(*address);
     let address = match arguments.address {
-        Some(given) => {
-            Some(given).filter(is_own).ok_or(format!("--address {given} is no address of this machine in a network"))
-        }
+        Some(given) => Some(given)
+            .filter(is_own)
+            .ok_or(format!("--address {given} is not one of this machine's network addresses")),
         None => {
             let found =
                 masters.iter().copied().find(is_own).or_else(|| masters.iter().copied().find_map(source_towards));
-            found.ok_or("this machine has no route to the masters' addresses: give its own with --address".to_owned())
+            found.ok_or(
+                "no route leads to the masters' addresses: give this machine's address with --address".to_owned(),
+            )
         }
     };
     Ok(MachineIdentity { name, address: address.map_err(RebuildError::Refused)? })
+}
+
+pub fn is_own(address: &IpAddr) -> bool {
+    source_towards(*address) == Some(*address)
 }
 
 /// Asks the routing table; connecting a UDP socket sends nothing.
@@ -81,7 +91,7 @@ pub fn etcd_directories(master: &KubeadmMaster) -> Result<EtcdDirectories, Rebui
     let found = master.discovery.clone();
     let (Some(volume), Some(data_dir), Some(name)) = (found.volume, found.data_dir, found.name) else {
         return Err(RebuildError::refused(
-            "etcd's manifest does not tell where its data lies. Unpack the keys and the snapshot \
+            "etcd's manifest does not say where its data directory is. Unpack the keys and the snapshot \
              (docs/reference/control-plane-files.md) and give --file and --pki: then kubeadm writes the manifests",
         ));
     };

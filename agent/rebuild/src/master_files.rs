@@ -81,11 +81,17 @@ impl SavedMaster {
         carried.or_else(|| self.pki.get(Path::new(name))).ok_or_else(|| lacking(name))
     }
 
-    /// Refuses the `--pki` of another cluster. `trusted` is the CA that the cluster's pods were given.
-    pub fn check_cluster_ca(&self, trusted: &str) -> Result<(), RebuildError> {
+    /// Refuses the `--pki` of another cluster. `trusted` is the CA that the cluster's pods were given. The backup's own
+    /// CA may be ahead of that in a rotation, which gives a warning.
+    pub fn check_cluster_ca(&self, trusted: &str) -> Result<Option<String>, RebuildError> {
         let (given, trusted) = (certified_keys(&self.pki_file("ca.crt")?.content), certified_keys(trusted.as_bytes()));
-        if self.pods.is_some() || given.iter().any(|key| trusted.contains(key)) {
-            return Ok(());
+        if given.iter().any(|key| trusted.contains(key)) {
+            return Ok(None);
+        }
+        if self.pods.is_some() {
+            let words = "ca.crt of this backup is not the CA that the cluster's pods trust: it was probably being \
+                         replaced. Workers and pods may be unable to connect. If so, choose another with --backup";
+            return Ok(Some(words.to_owned()));
         }
         Err(RebuildError::refused(
             "ca.crt of --pki is not the CA of the cluster in this backup, so no worker would be let in: give the \
@@ -131,7 +137,7 @@ impl SavedMaster {
                 (Some(_), false) => chosen.kept.push(path),
                 (Some(_), true) => {
                     return Err(RebuildError::Refused(format!(
-                        "this machine has another {} than the cluster, and keys are never overwritten: move it away",
+                        "{} on this machine is not the cluster's, and keys are never overwritten: move it away",
                         path.display()
                     )));
                 }
@@ -144,8 +150,8 @@ impl SavedMaster {
 fn lacking(names: &str) -> RebuildError {
     RebuildError::Refused(format!(
         "the control plane needs files that are missing: {names}. Give keys with --pki DIR, a copy of \
-         /etc/kubernetes/pki, and the encryption configuration with --encryption-provider-config. Put other files \
-         on this machine"
+         /etc/kubernetes/pki, and the encryption configuration with --encryption-provider-config. Copy any other \
+         file to its path on this machine"
     ))
 }
 
@@ -169,4 +175,29 @@ fn read_pki(directory: &Path) -> Result<BTreeMap<PathBuf, HostFile>, RebuildErro
         }
     }
     Ok(files)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_ca_that_pods_do_not_trust_is_refused_if_given_and_warned_of_if_carried() {
+        let manifests = [
+            ("etcd.yaml", include_str!("../../tests/data/kubeadm/v1.35/etcd.yaml")),
+            ("kube-apiserver.yaml", include_str!("../../tests/data/kubeadm/v1.35/kube-apiserver.yaml")),
+        ];
+        let mut saved = SavedMaster {
+            pods: None,
+            kubelet_config: None,
+            api_names: String::new(),
+            carried: HostFiles::new(),
+            pki: BTreeMap::from([("ca.crt".into(), HostFile::private(""))]),
+            encryption_config: None,
+        };
+        assert!(saved.check_cluster_ca("").is_err());
+        let manifests = manifests.map(|(name, text)| (name.to_owned(), text.to_owned()));
+        saved.pods = Some(KubeadmMaster::of_manifests(manifests.into()).unwrap());
+        assert!(saved.check_cluster_ca("").unwrap().unwrap().starts_with("ca.crt of this backup"));
+    }
 }

@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use lifeboat_crds::BackupId;
 use lifeboat_crds::marker::RebuildRecord;
 use lifeboat_master::kubeadm::files::HostFiles;
+use lifeboat_master::kubeadm::master::WIPE_MASTER;
 use lifeboat_master::kubeadm::stored::{NODES, StoredNodeMetadata};
 use lifeboat_restore::file::order::FileOrder;
 use serde::{Deserialize, Serialize};
@@ -51,8 +52,9 @@ pub struct MachineIdentity {
 pub enum MasterRole {
     /// Its etcd starts alone, from the snapshot.
     First(Box<FirstMaster>),
-    /// Its etcd gets the data from the member at this client URL.
-    Joining { etcd_url: String },
+    /// Its etcd gets the data from the member at this client URL, or from another member of that cluster.
+    /// `first_url` is the URL that the join began with: locations know the rebuild by that master.
+    Joining { etcd_url: String, cluster_id: u64, first_url: String },
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -120,6 +122,16 @@ impl RebuildPlan {
         self.first().is_some_and(|first| first.old_endpoint != self.endpoint)
     }
 
+    pub fn how_to_start_over(&self) -> String {
+        let member = match self.role {
+            MasterRole::First(_) => "",
+            MasterRole::Joining { .. } => {
+                "remove this machine from etcd if the other masters list it (docs/how-to/one-machine.md), then "
+            }
+        };
+        format!("To start over, {member}run {WIPE_MASTER}")
+    }
+
     /// What goes with the old masters, by keys below the API server's prefix.
     pub fn removed_objects(&self) -> Vec<String> {
         let nodes = self.first().into_iter().flat_map(|first| &first.old_nodes).chain([&self.machine.name]);
@@ -137,12 +149,12 @@ impl RebuildStep {
             Self::StartKubelet => "start the kubelet",
             Self::RestoreData => "restore etcd's data",
             Self::TakeLocation => "take the location over from the old masters",
-            Self::JoinOwners => "share the location with the first master",
+            Self::JoinOwners => "let this machine write to the location too",
             Self::StartEtcd => "start etcd",
             Self::StartControlPlane => "start the API server and the other static pods",
             Self::MoveEndpoint => "write the new endpoint into kubeadm-config, cluster-info and kube-proxy",
             Self::RegisterNode => "register this machine as a master",
-            Self::TakeOtherLocations => "take over whatever other location the old masters wrote to",
+            Self::TakeOtherLocations => "take over the other locations of the old masters, if any",
         }
     }
 }

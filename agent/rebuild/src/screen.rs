@@ -13,6 +13,8 @@ use crate::old_masters::address_in;
 use crate::plan::{MasterRole, RebuildPlan, SourceBackup};
 
 const WIDTH: usize = 100;
+/// Pods tolerate an unreachable node for 300 s by default.
+const WORKERS_DEADLINE: &str = "within five minutes of the first master's start, or their pods may be evicted";
 /// What the first master's command says of that machine alone.
 const OWN_FLAGS: [&str; 5] = ["--backup", "--node-name", "--address", "--endpoint", "--file"];
 const OWN_SWITCHES: [&str; 3] = ["--approve", "--old-masters-gone", "--leave-location"];
@@ -27,7 +29,7 @@ pub fn plan_text(RebuildJournal { plan, done }: &RebuildJournal, now: Timestamp)
     }
     let machine = format!("{} at {}", plan.machine.name, plan.machine.address);
     match &plan.role {
-        MasterRole::Joining { etcd_url } => row("This machine", &format!("{machine} joins the etcd at {etcd_url}")),
+        MasterRole::Joining { etcd_url, .. } => row("This machine", &format!("{machine} joins the etcd at {etcd_url}")),
         MasterRole::First(first) => {
             row("Snapshot", &format!("revision {}, verified. Later changes are lost", first.order.snapshot.revision));
             row("Old masters", &first.old_nodes.join(", "));
@@ -35,6 +37,12 @@ pub fn plan_text(RebuildJournal { plan, done }: &RebuildJournal, now: Timestamp)
             let before =
                 if plan.has_new_endpoint() { format!("was {}", first.old_endpoint) } else { "as before".into() };
             row("Endpoint", &format!("{} ({before})", plan.endpoint));
+            row("Workers", &format!("must reach it {WORKERS_DEADLINE}"));
+            let locations = match first.leaves_locations {
+                true => "stay with the old masters",
+                false => "are taken over: the old masters can no longer back up. For a drill, add --leave-location",
+            };
+            row("Locations", locations);
         }
     }
     if done.is_empty() {
@@ -42,6 +50,12 @@ pub fn plan_text(RebuildJournal { plan, done }: &RebuildJournal, now: Timestamp)
         screen.paragraph("Files");
         let pods = plan.manifests.keys().map(|name| Path::new(DEFAULT_MANIFEST_DIR).join(name));
         plan.files.keys().cloned().chain(pods).for_each(|path| screen.item("  ", &path.to_string_lossy()));
+    } else {
+        screen.gap();
+        screen.paragraph(
+            "This rebuild was begun earlier. The files of --file, --pki, --encryption-provider-config and \
+             --kubeadm-config are not read again.",
+        );
     }
     screen.gap();
     screen.paragraph("Steps");
@@ -78,6 +92,10 @@ pub fn outcome_text(plan: &RebuildPlan, typed: &[OsString]) -> String {
         ),
         false => (String::new(), ""),
     };
+    let own_config = match typed.iter().any(|word| word.to_string_lossy().starts_with("--kubeadm-config")) {
+        true => "\n   Adapt the file of --kubeadm-config to each machine: node-ip, provider-id, hostname-override.",
+        false => "",
+    };
     let route = match address_in(endpoint) == Some(machine.address) {
         true => format!("The endpoint is {endpoint}"),
         false => format!("Make the endpoint {endpoint} lead to {}", machine.address),
@@ -86,11 +104,11 @@ pub fn outcome_text(plan: &RebuildPlan, typed: &[OsString]) -> String {
         "{done} Next:\n\n\
          1. {route}.{for_people}\n   \
          Then `kubectl --kubeconfig /etc/kubernetes/admin.conf get nodes` shows the cluster.\n\
-         2. On each further master (it takes three to bear a failure), with the same program and files:\n\n  \
+         2. On each worker, {WORKERS_DEADLINE}:\n\n  {on_workers}systemctl restart kubelet\n\n\
+         3. On each further master (three survive the loss of one), with the same program and files:{own_config}\n\n  \
          {join} --join {address} --approve\n\n\
-         3. On each worker:\n\n  {on_workers}systemctl restart kubelet\n\n\
-         4. See that backups go on: `kubectl get etcdbs,etcdb -A`.\n\
-         5. Remove the keys that you brought from these machines, and keep the old masters switched off.\n\n\
+         4. Check that backups are made again: `kubectl get etcdbs,etcdb -A`.\n\
+         5. Delete the private key and the location file from the new masters. Keep the old masters switched off.\n\n\
          Persistent volumes are not restored: they are as they were when the masters were lost.\n",
         address = machine.address,
     )

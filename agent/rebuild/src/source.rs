@@ -5,6 +5,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use jiff::Timestamp;
 use lifeboat_archives::archive::encryption::{AgeIdentities, shorten_recipients};
 use lifeboat_archives::archive::sealed_files::unseal_files;
 use lifeboat_archives::archives::{
@@ -40,6 +41,7 @@ pub struct LaterHistory {
     pub highest_revision: i64,
     /// Of the masters in the newest backup.
     pub peer_urls: Vec<String>,
+    pub newest_backup: Option<Timestamp>,
     pub last_rebuild: Option<RebuildRecord>,
 }
 
@@ -64,7 +66,8 @@ impl SourceArchive {
                 return Err(RebuildError::Refused(format!("{signed}. Or choose another one with --backup")));
             }
             SignatureState::Unknown(_) | SignatureState::Unsigned => warnings.push(format!(
-                "{signed}. Whoever can write to the location could have made it, and it decides what runs here as root"
+                "{signed}. Anybody who can write to the location could have made it, and its static pods will run here \
+                 as root"
             )),
         }
         warnings.extend(archives.alarms_in(&manifest).await.map_err(RebuildError::archive)?);
@@ -119,6 +122,7 @@ impl SourceArchive {
                 .chain(last_rebuild.iter().map(|rebuild| rebuild.revision))
                 .fold(0, i64::max),
             peer_urls: newest.cluster.members.iter().flat_map(|member| member.peer_urls.clone()).collect(),
+            newest_backup: Some(newest.start_time),
             last_rebuild,
         })
     }

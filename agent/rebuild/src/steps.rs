@@ -67,11 +67,13 @@ impl<'r> RebuildRun<'r> {
             RebuildStep::RestoreData => self.restore_data(&self.first()?.order).await?,
             RebuildStep::TakeLocation => self.take_location().await?,
             RebuildStep::JoinOwners => {
-                join_owners(self.location()?, &self.host_id()?, &self.etcd_url(), self.cancel).await?
+                if let MasterRole::Joining { first_url, .. } = &plan.role {
+                    join_owners(self.location()?, &self.host_id()?, first_url, self.cancel).await?
+                }
             }
             RebuildStep::StartEtcd => match &plan.role {
                 MasterRole::First(first) => etcd_member::start_alone(master, &self.etcd_url(), &first.order).await?,
-                MasterRole::Joining { etcd_url } => etcd_member::join(master, etcd_url).await?,
+                MasterRole::Joining { etcd_url, .. } => etcd_member::join(master, etcd_url).await?,
             },
             RebuildStep::StartControlPlane => self.start_control_plane().await?,
             RebuildStep::MoveEndpoint => self.move_endpoint().await?,
@@ -193,8 +195,9 @@ impl<'r> RebuildRun<'r> {
         match fetch_last_rebuild(&archives, &self.arguments.state_dir).await?.filter(is_rival) {
             None => Ok(()),
             Some(RebuildRecord { api_server, .. }) => Err(RebuildError::Failed(format!(
-                "meanwhile this cluster was rebuilt at {api_server}. Run `kubeadm reset` here, and join that master \
-                 with --join. If it is gone, give --old-masters-gone"
+                "meanwhile this cluster was rebuilt at {api_server}. If that master is gone, give \
+                 --old-masters-gone. Otherwise start over, and join it with --join. {}",
+                self.plan.how_to_start_over()
             ))),
         }
     }
@@ -238,7 +241,7 @@ impl<'r> RebuildRun<'r> {
             MasterRole::First(_) => {
                 url_at(&self.master.discovery.advertise_client_urls, self.plan.machine.address, 2379)
             }
-            MasterRole::Joining { etcd_url } => etcd_url.clone(),
+            MasterRole::Joining { etcd_url, .. } => etcd_url.clone(),
         }
     }
 

@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use jiff::{SignedDuration, Timestamp};
 use lifeboat_crds::order::BUMP;
-use lifeboat_etcd::status::fetch_member;
+use lifeboat_decisions::screen::age;
 use lifeboat_master::data_volume::layout::MemberAddress;
 use lifeboat_master::data_volume::new_data::check_space;
 use lifeboat_master::host::encoding::decode_text;
@@ -33,6 +33,8 @@ use crate::{etcd_member, kubeadm, machine};
 
 /// A kubelet renews its lease every ten seconds.
 const LEASE_ENDS_AFTER: SignedDuration = SignedDuration::from_secs(60);
+/// Hardly anybody has new machines sooner after a real loss.
+const SUSPICIOUSLY_YOUNG: SignedDuration = SignedDuration::from_mins(30);
 
 struct RebuildSurvey<'s> {
     arguments: &'s RebuildArguments,
@@ -90,7 +92,7 @@ impl RebuildSurvey<'_> {
         let machine = machine::find_identity(self.arguments, &addresses)?;
         let nodes = [&names[..], &[machine.name.as_str()]].concat();
         let cluster = StoredCluster::read_snapshot(&path, &nodes, self.saved.at_rest_keys()?)?;
-        refuse_worker_name(&cluster, &machine.name)?;
+        refuse_worker_name(&cluster, &machine.name, "")?;
         let mut master = self.prepare(machine, &cluster, &names).await?;
         let etcd = machine::etcd_directories(&master.pods)?;
         check_space(&etcd, snapshot.size).map_err(RebuildError::refused)?;
@@ -117,26 +119,21 @@ impl RebuildSurvey<'_> {
         };
         let mut plan = self.complete(master, &cluster, MasterRole::First(Box::new(first)))?;
         plan.warnings.extend(doubt);
+        let newest = later.newest_backup.filter(|_| !self.arguments.leave_location);
+        plan.warnings.extend(newest.and_then(|newest| doubt_loss(newest, Timestamp::now())));
         Ok(RebuildPlan { must_be_silent, ..plan })
     }
 
     async fn plan_join(&self, first: IpAddr) -> Result<RebuildPlan, RebuildError> {
         let machine = machine::find_identity(self.arguments, &[first])?;
-        let pki = self.directory.scratch("pki");
+        let pki = self.directory.joining_pki();
         for name in ["etcd/ca.crt", "etcd/ca.key"] {
             machine::add_file(&pki.join(name), self.saved.pki_file(name)?)?;
         }
         kubeadm::issue_etcd_client(&pki, &self.kubeadm_version).await?;
         let old = self.saved.pods.as_ref();
         let etcd_url = url_at(old.map_or(&[], |old| &old.discovery.advertise_client_urls), first, 2379);
-        let etcd = etcd_member::connect(&etcd_url, &pki).await?;
-        let status = fetch_member(&etcd).await.map_err(|error| {
-            RebuildError::Refused(format!(
-                "no etcd of this cluster answers at {etcd_url} ({}). Give --join the address of the master that \
-                 was rebuilt first, without --join",
-                error.words()
-            ))
-        })?;
+        let (etcd, status) = etcd_member::fetch_joined(&etcd_url, &pki).await?;
         let names: Vec<&str> = status.members.iter().map(|member| member.name.as_str()).collect();
         let registry = old.map_or_else(|| DEFAULT_REGISTRY.to_owned(), KubeadmMaster::registry);
         let nodes = [&names[..], &[machine.name.as_str()]].concat();
@@ -144,7 +141,11 @@ impl RebuildSurvey<'_> {
         let master = self.prepare(machine, &cluster, &names).await?;
         etcd_member::refuse_known_member(&status, &machine::etcd_directories(&master.pods)?.own)?;
         refuse_living_node(&cluster, &master.machine.name)?;
-        self.complete(master, &cluster, MasterRole::Joining { etcd_url })
+        // A worker that has not reached the new masters yet runs, however old its lease is.
+        let if_gone = ". If it is this very machine, or one that is gone, first remove it with `kubectl delete node`";
+        refuse_worker_name(&cluster, &master.machine.name, if_gone)?;
+        let role = MasterRole::Joining { first_url: etcd_url.clone(), etcd_url, cluster_id: status.cluster_id.0 };
+        self.complete(master, &cluster, role)
     }
 
     async fn prepare(
@@ -165,7 +166,12 @@ impl RebuildSurvey<'_> {
         let mut kubeadm =
             KubeadmConfig::parse(texts.iter().flatten().map(String::as_str)).map_err(RebuildError::Refused)?;
         kubeadm::check_version(kubeadm_version, kubeadm.version())?;
-        let node = common_settings(&masters.iter().filter_map(|name| cluster.node(name)).collect::<Vec<_>>());
+        let masters: Vec<StoredNode> = masters.iter().filter_map(|name| cluster.node(name)).collect();
+        // The first master removes these Nodes, and may well be one of their machines.
+        let running = masters.iter().filter(|_| arguments.join.is_some());
+        let taken_ids: Vec<&str> = running.map(|node| node.spec.provider_id.as_str()).collect();
+        kubeadm.check_machine(&machine.name, machine::is_own, &taken_ids).map_err(RebuildError::Refused)?;
+        let node = common_settings(&masters);
         kubeadm.set_machine(
             &machine,
             saved.pods.as_ref().and_then(|old| old.discovery.api_server_port),
@@ -193,10 +199,11 @@ impl RebuildSurvey<'_> {
         let endpoint = master.endpoint()?;
         let PreparedMaster { machine, mut kubeadm, pods, node } = master;
         let ChosenFiles { new, kept, at_rest } = self.saved.choose_files(&pods, &HostRoot::default())?;
+        let mut warnings = Vec::new();
         if let Some(trusted) = cluster.config_map_entry(ROOT_CA, "ca.crt") {
-            self.saved.check_cluster_ca(&trusted)?;
+            warnings.extend(self.saved.check_cluster_ca(&trusted)?);
         }
-        let mut warnings = cluster.check_readable(&at_rest)?;
+        warnings.extend(cluster.check_readable(&at_rest)?);
         warnings.extend(self.archive.iter().flat_map(|archive| archive.warnings.clone()));
         warnings
             .extend(kept.iter().map(|path| format!("this machine keeps its own {}, not the backup's", path.display())));
@@ -204,7 +211,7 @@ impl RebuildSurvey<'_> {
         warnings.extend(pods.discovery.not_covered);
         if self.saved.pods.is_none() {
             warnings
-                .push("kubeadm writes the static pods: what was changed in the old ones by hand is not in them".into());
+                .push("the backup has no static pods, so kubeadm writes new ones, without your changes by hand".into());
         }
         Ok(RebuildPlan {
             backup: self.archive.as_ref().map(SourceArchive::describe),
@@ -258,6 +265,17 @@ fn doubt_endpoint(endpoint: &str, own: SocketAddr, old_masters: &[IpAddr]) -> Op
     }
 }
 
+/// In a drill the real masters do not answer this machine, and only their backups show that they live.
+fn doubt_loss(newest_backup: Timestamp, now: Timestamp) -> Option<String> {
+    (now.duration_since(newest_backup) < SUSPICIOUSLY_YOUNG).then(|| {
+        format!(
+            "the newest backup was taken only {} ago, so the old masters may still be running. If this is a drill, add \
+             --leave-location, or their backups will stop",
+            age(newest_backup, now)
+        )
+    })
+}
+
 /// Where nodes were told to find the API when they joined.
 fn published_endpoint(cluster: &StoredCluster) -> Option<String> {
     let kubeconfig: serde_json::Value =
@@ -266,11 +284,13 @@ fn published_endpoint(cluster: &StoredCluster) -> Option<String> {
 }
 
 /// Machines that are cloned from one image often have one name.
-fn refuse_worker_name(cluster: &StoredCluster, name: &str) -> Result<(), RebuildError> {
+fn refuse_worker_name(cluster: &StoredCluster, name: &str, more: &str) -> Result<(), RebuildError> {
     if cluster.node(name).is_none_or(|node| node.metadata.labels.contains_key(CONTROL_PLANE)) {
         return Ok(());
     }
-    Err(RebuildError::Refused(format!("{name} is the name of a worker of this cluster: give another --node-name")))
+    Err(RebuildError::Refused(format!(
+        "{name} is the name of a worker of this cluster: give another --node-name{more}"
+    )))
 }
 
 fn refuse_living_node(cluster: &StoredCluster, name: &str) -> Result<(), RebuildError> {
@@ -282,4 +302,16 @@ fn refuse_living_node(cluster: &StoredCluster, name: &str) -> Result<(), Rebuild
         "a running machine is the Node {name} already: give another --node-name, or switch that one off and \
          wait a minute"
     )))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_backup_of_minutes_ago_suggests_a_drill() {
+        let doubt = |minutes: i64| doubt_loss(Timestamp::UNIX_EPOCH, Timestamp::from_second(60 * minutes).unwrap());
+        assert!(doubt(4).unwrap().contains("--leave-location"));
+        assert_eq!(doubt(30), None);
+    }
 }

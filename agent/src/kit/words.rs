@@ -35,7 +35,7 @@ pub fn kit_text(kit: &DisasterKit, path: Option<&Path>) -> String {
     for remark in remarks {
         let _ = writeln!(text, "MISSING: {remark}");
     }
-    text += "\nIt holds no secrets. Keep with it, where only administrators get at them:\n\
+    text += "\nThis file holds no secrets. Keep these with it, where only administrators can read them:\n\
              - the keys of the store: for S3 lines AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…, for Azure \
              AZURE_STORAGE_KEY=…, for Google the JSON of the service account\n";
     if locations.iter().any(|location| !location.recipients.is_empty()) {
@@ -52,9 +52,9 @@ pub fn kit_text(kit: &DisasterKit, path: Option<&Path>) -> String {
     let flags = format!("--location {}{trust}{identity}", shell_word(format!("{name}.yaml")));
     let _ = write!(
         text,
-        "\nAll commands are for root, with this file and those below.\n\n\
+        "\nRun all commands as root, in a directory with this file and the location file (see LOCATION below).\n\n\
          THE MASTERS ARE THERE, AND THE API IS DEAD\n\
-         On one master; look at the plan, then say the same with --approve CODE:\n\n  \
+         On one master. This shows a plan and a code; to carry it out, run it again with --approve CODE:\n\n  \
          export PATH=$PATH:/opt/lifeboat/bin\n  \
          lifeboat restore start --latest {flags}\n\n\
          It prints what to type on the others.\n\n\
@@ -62,13 +62,13 @@ pub fn kit_text(kit: &DisasterKit, path: Option<&Path>) -> String {
     );
     let flags = flags + &cluster.as_ref().map(|uid| format!(" --cluster {uid}")).unwrap_or_default();
     text += &if *is_kublr { kublr_text(members, &flags) } else { rebuild_text(kit, &flags, encrypted.is_some()) };
-    text += "\nAFTERWARDS, WHICHEVER WAY\n\
-             Restart the kubelets of the workers. Restore persistent volumes from their own backups: they are as they \
-             were.\n";
+    text += "\nAFTERWARDS, IN EITHER CASE\n\
+             Restart the kubelets of the workers. Persistent volumes are not restored: use their own \
+             backups.\n";
     for location in locations {
         text += &location_text(location);
     }
-    text += "\nPUBLIC KEYS by which backups are known (--trust-keys takes this whole file)\n\n";
+    text += "\nPUBLIC KEYS that prove who made a backup (--trust-keys takes this whole file)\n\n";
     text += &public_keys.concat();
     text
 }
@@ -87,7 +87,9 @@ fn rebuild_text(kit: &DisasterKit, flags: &str, is_encrypted: bool) -> String {
          ./lifeboat rebuild {flags}{pki}\n  \
          ./lifeboat rebuild {flags}{pki} --approve\n\n\
          It names the version of kubeadm that it needs. If the cluster's endpoint cannot be kept, add --endpoint \
-         HOST:PORT. It prints what to type on further masters and on the workers.\n",
+         HOST:PORT. It prints what to type on the workers and on further masters. Be ready: workers that do not \
+         reach the new master within five minutes may have their pods evicted.\n\
+         For a drill, add --leave-location, or the real masters can no longer back up.\n",
         repository = env!("CARGO_PKG_REPOSITORY"),
         version = env!("CARGO_PKG_VERSION"),
         digest = kit.program_sha256.as_deref().unwrap_or("not known"),
@@ -123,8 +125,8 @@ fn location_text(location: &KitLocation) -> String {
     let KitLocation { name, file, ca, needs_keys, recipients } = location;
     let mut text = format!("\nLOCATION {name}: unless you kept {name}.yaml, write this into it");
     if *needs_keys {
-        text += "; the keys of the store go into the environment, or into a file that credentialsFile beside the \
-                 bucket names";
+        text += ". Put the keys of the store into the environment, or into a file whose path you add beside the \
+                 bucket as credentialsFile";
     }
     let _ = write!(text, "\n\n{file}");
     if let Some(ca) = ca {

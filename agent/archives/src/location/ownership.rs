@@ -15,6 +15,7 @@ use lifeboat_crds::location::{MOST_OWNERS, Owner};
 use lifeboat_crds::marker::{OwnerDocument, OwnerRecord, RebuildRecord, TakenOver};
 use lifeboat_crds::{EtcdMember, Reason, label, layout};
 use lifeboat_master::host::identity::HostId;
+use lifeboat_master::kubeadm::master::WIPE_MASTER;
 use lifeboat_storage::{Creation, ObjectKey, ObjectStore, PutMode, RetryPolicy, StoreError, create_once, retry};
 use tokio_util::sync::CancellationToken;
 
@@ -78,6 +79,8 @@ pub struct ForeignOwner {
     pub asked: Option<String>,
     /// Whether the control plane was built again without this host.
     pub is_replaced: bool,
+    /// The value of the annotation that takes the location back from a rebuild.
+    pub undo: Option<String>,
 }
 
 impl OwnershipError {
@@ -97,13 +100,16 @@ impl OwnershipError {
 
 impl fmt::Display for ForeignOwner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { uri, owner: Owner { uid: _, hosts }, me, cluster, asked, is_replaced } = self;
-        if *is_replaced {
+        let Self { uri, owner: Owner { uid: _, hosts }, me, cluster, asked, is_replaced, undo } = self;
+        let annotation = label::TAKE_OVER;
+        if let Some(undo) = undo.as_ref().filter(|_| *is_replaced) {
             return write!(
                 f,
                 "{uri} says that this control plane was rebuilt on other machines, and this master is one of the old \
-                 ones. It writes and deletes nothing here. Switch it off. To use the machine again, run `kubeadm \
-                 reset` and remove /var/lib/lifeboat on it."
+                 ones, so it makes no backups here. If the rebuild was a drill or a mistake, switch the rebuilt \
+                 machines off and annotate this location with {annotation}={undo} to take it back. Otherwise switch \
+                 this master off. Before the machine is used again, remove /var/lib/lifeboat on it and run \
+                 {WIPE_MASTER}."
             );
         }
         let short = |id: &str| id.chars().take(8).collect::<String>();
@@ -111,13 +117,13 @@ impl fmt::Display for ForeignOwner {
         if hosts.len() > names.len() {
             names.push("…".to_owned());
         }
-        let (names, me, annotation) = (names.join(", "), short(me.as_str()), label::TAKE_OVER);
+        let (names, me) = (names.join(", "), short(me.as_str()));
         write!(
             f,
             "{uri} says that these archives belong to the hosts {names}, and this master is {me}: either its cluster \
              was restored from another's backup, or the masters were rebuilt. Nothing is written or deleted here. \
-             Give this cluster a prefix of its own; or, if the others are gone or shall give this prefix up (they \
-             are refused here from then on), annotate this location with {annotation}={cluster}."
+             Give this cluster a prefix of its own; or, to take this one over, annotate this location with \
+             {annotation}={cluster}: the other hosts can then no longer back up here."
         )?;
         match asked {
             Some(asked) => {
@@ -270,8 +276,9 @@ impl OwnershipChecker<'_> {
 
     fn refused(&self, record: OwnerRecord, asked: Option<String>) -> Result<OwnershipError, OwnershipError> {
         let (uri, me, cluster) = (self.uri()?, self.me.clone(), self.cluster.to_owned());
-        let (is_replaced, owner) = (record.has_replaced(me.as_str()), record.owner);
-        Ok(OwnershipError::OwnedByAnother(Box::new(ForeignOwner { uri, owner, me, cluster, asked, is_replaced })))
+        let (is_replaced, undo, owner) = (record.has_replaced(me.as_str()), undo_value(&record), record.owner);
+        let others = ForeignOwner { uri, owner, me, cluster, asked, is_replaced, undo };
+        Ok(OwnershipError::OwnedByAnother(Box::new(others)))
     }
 
     fn key(&self) -> Result<ObjectKey, StoreError> {
@@ -309,9 +316,12 @@ fn plan_ownership(
         // Of nobody else: others are added by an owner, which this host is only once it has been read back.
         return OwnershipPlan::Create(OwnerRecord { owner: own(vec![me.to_string()]), taken_over: None });
     };
+    let is_owner = is_among(&record.owner, cluster, me);
+    let is_undone = !is_owner && take_over.is_some() && *take_over == undo_value(record);
     // The kubelet of an old master that comes back registers with the new control plane, and runs an agent.
-    let masters: &[String] = &masters.iter().filter(|host| !record.has_replaced(host)).cloned().collect::<Vec<_>>();
-    if is_among(&record.owner, cluster, me) {
+    let masters: &[String] =
+        &masters.iter().filter(|host| is_undone || !record.has_replaced(host)).cloned().collect::<Vec<_>>();
+    if is_owner {
         let hosts = with_masters(record.owner.hosts.clone(), me, masters);
         return if hosts == record.owner.hosts {
             OwnershipPlan::Keep(record.clone())
@@ -319,11 +329,17 @@ fn plan_ownership(
             OwnershipPlan::Replace(OwnerRecord { owner: own(hosts), taken_over: record.taken_over.clone() })
         };
     }
-    if take_over.as_deref() != Some(cluster) || record.has_replaced(me.as_str()) {
+    if !is_undone && (take_over.as_deref() != Some(cluster) || record.has_replaced(me.as_str())) {
         return OwnershipPlan::Refuse(record.clone());
     }
     let taken_over = Some(TakenOver { by: me.to_string(), time: now, rebuild: None });
     OwnershipPlan::Replace(OwnerRecord { owner: own(with_masters(vec![me.to_string()], me, masters)), taken_over })
+}
+
+/// Names this very rebuild, so that an annotation that was forgotten on the old masters undoes none.
+fn undo_value(record: &OwnerRecord) -> Option<String> {
+    let taken = record.taken_over.as_ref().filter(|taken| taken.rebuild.is_some())?;
+    Some(format!("undo-rebuild-{}", taken.time.strftime("%Y%m%dT%H%M%SZ")))
 }
 
 fn is_among(owner: &Owner, cluster: &str, me: &HostId) -> bool {

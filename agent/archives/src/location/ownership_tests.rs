@@ -223,7 +223,7 @@ async fn a_record_that_cannot_be_read_lets_nobody_write() {
 }
 
 #[tokio::test]
-async fn hosts_that_a_rebuild_replaced_never_own_the_location_again() {
+async fn hosts_that_a_rebuild_replaced_own_the_location_again_only_by_undoing_it() {
     let (store, cancel) = (MemoryStore::new(), CancellationToken::new());
     let hosts = ['a', 'b'].map(host);
     let [old, new] = hosts.each_ref().map(|me| OwnershipChecker {
@@ -242,4 +242,13 @@ async fn hosts_that_a_rebuild_replaced_never_own_the_location_again() {
     assert!(refusal.to_string().contains("rebuilt on other machines"), "{refusal}");
     let settled = new.settle(&claim("abc", None), true, at(3)).await.unwrap();
     assert_eq!(settled.owner, record("bc").owner);
+
+    let words = refusal.to_string();
+    assert!(words.contains("kubeadm reset --skip-phases remove-etcd-member"), "{words}");
+    let undo = words.split_once(&format!("{}=", label::TAKE_OVER)).unwrap().1.split(' ').next();
+    assert_eq!(new.settle(&claim("abc", undo), true, at(4)).await.unwrap(), settled, "not on the new masters");
+    assert_eq!(old.settle(&claim("ad", undo), true, at(5)).await.unwrap().owner, record("ad").owner);
+    assert!(new.check().await.is_err());
+    new.replace_owners(rebuild, at(6)).await.unwrap();
+    assert!(old.settle(&claim("ad", undo), true, at(7)).await.is_err(), "left in place, it undoes no later rebuild");
 }

@@ -24,6 +24,11 @@ const LEAVES: [&str; 7] = [
 ];
 const KUBECONFIGS: [&str; 5] = ["admin", "super-admin", "kubelet", "controller-manager", "scheduler"];
 
+/// How people make a former master bare. A plain `kubeadm reset` asks whatever cluster answers at the endpoint for the
+/// master of this name, and removes that one from etcd: after a rebuild it may be a new master.
+pub const WIPE_MASTER: &str = "`kubeadm reset --skip-phases remove-etcd-member && rm -rf /var/lib/etcd/member` \
+    (without that flag, kubeadm may remove a working master of the same name from etcd)";
+
 #[derive(Clone, Debug)]
 pub struct KubeadmMaster {
     /// All static pods, by file name.
@@ -48,14 +53,15 @@ impl KubeadmMaster {
     fn of_facts(facts: HostFacts) -> Result<Self, String> {
         let discovery = discover(&facts, &EtcdOverrides::default());
         if !matches!(discovery.platform, Platform::StaticPods | Platform::Unknown) {
-            return Err(format!("{} keeps them elsewhere than kubeadm", discovery.platform.as_str()));
+            return Err(format!("{} does not keep them where kubeadm does", discovery.platform.as_str()));
         }
         let servers = ManifestServers::read(&facts.manifests);
         let server = |program| servers.first(program).cloned().ok_or(format!("no static pod runs {program}"));
         let (etcd, api_server) = (server("etcd")?, server("kube-apiserver")?);
         // People point other flags at files of their own, such as a bundle of CAs.
         let issued = ["kubelet-client-key", "etcd-keyfile"].into_iter().find_map(|flag| api_server.host_path_of(flag));
-        let pki = issued.as_deref().and_then(Path::parent).ok_or("the API server has no certificates of kubeadm")?;
+        let pki =
+            issued.as_deref().and_then(Path::parent).ok_or("the API server does not use kubeadm's certificates")?;
         Ok(Self { pki: pki.to_owned(), manifests: facts.manifests, etcd, api_server, discovery })
     }
 

@@ -40,6 +40,9 @@ pub struct StoredNodeMetadata {
 #[derive(Clone, PartialEq, prost::Message, Deserialize)]
 #[serde(default)]
 pub struct StoredNodeSpec {
+    #[prost(string, tag = "3")]
+    #[serde(rename = "providerID")]
+    pub provider_id: String,
     #[prost(message, repeated, tag = "5")]
     pub taints: Vec<StoredTaint>,
 }
