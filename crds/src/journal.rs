@@ -9,12 +9,15 @@ use std::fmt;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::mark::{Outcome, Reason, ServedFacts, Verdict};
+use crate::mark::{Outcome, Reason, RestoreVerdict, ServedFacts};
 use crate::order::{EtcdMemberId, OrderDigest, RestoreId};
 
 // The names of release 0.1.0.
 #[doc(hidden)]
-pub use self::{DecisionSource as Source, StoppedProgram as Down};
+pub use self::{
+    DecisionSource as Source, ExchangedInodes as Inodes, JournalEntry as Entry, JournalRecord as Record,
+    StoppedProgram as Down,
+};
 
 /// Format of entries that this build writes and understands.
 pub const JOURNAL_FORMAT: u32 = 1;
@@ -22,7 +25,7 @@ pub const JOURNAL_FORMAT: u32 = 1;
 /// One line of a journal.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Entry<R = Record> {
+pub struct JournalEntry<R = JournalRecord> {
     /// Format of this entry.
     pub format: u32,
     /// Position, from 0.
@@ -36,7 +39,7 @@ pub struct Entry<R = Record> {
 /// What a node is about to do, or has learnt.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all_fields = "camelCase", deny_unknown_fields)]
-pub enum Record {
+pub enum JournalRecord {
     /// The order as read back; its file lies beside the journal.
     Sealed {
         /// The restore.
@@ -45,7 +48,7 @@ pub enum Record {
         order_digest: OrderDigest,
     },
     /// This master has no data that etcd could run: there is nothing to lock and nothing to go back to. Written with
-    /// [`Record::Sealed`] or never.
+    /// [`JournalRecord::Sealed`] or never.
     NoOldData,
     /// The new data lies on this disk, proven.
     Staged,
@@ -59,7 +62,7 @@ pub enum Record {
     /// Directories are about to be exchanged; which is which is told by inode.
     IntendPrepared {
         /// The directories.
-        inodes: Inodes,
+        inodes: ExchangedInodes,
     },
     /// All members were seen Prepared; etcd is about to be started on the new data.
     IntendServed,
@@ -73,7 +76,7 @@ pub enum Record {
     /// A decision is about to be written. Whatever the store answers, it may exist from now on.
     Attempted {
         /// Which.
-        verdict: Verdict,
+        verdict: RestoreVerdict,
         /// Why.
         reason: Reason,
     },
@@ -85,7 +88,7 @@ pub enum Record {
     /// A decision was read, or given by hand. What the store says replaces it until it is obeyed.
     Learned {
         /// Which.
-        verdict: Verdict,
+        verdict: RestoreVerdict,
         /// From where.
         from: DecisionSource,
     },
@@ -179,7 +182,7 @@ pub enum DecisionSource {
 /// The directories that are exchanged, by inode number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Inodes {
+pub struct ExchangedInodes {
     /// The old `member`.
     pub old_member: u64,
     /// The new `member`.
@@ -200,11 +203,11 @@ pub struct WalInodes {
 
 /// What a journal says.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Journal<R = Record> {
+pub enum Journal<R = JournalRecord> {
     /// Every entry is understood.
     Entries {
         /// The entries.
-        entries: Vec<Entry<R>>,
+        entries: Vec<JournalEntry<R>>,
         /// Bytes up to the end of the last good line: cut the file there before anything is appended.
         good: usize,
     },
@@ -242,7 +245,7 @@ pub enum JournalError {
 }
 
 /// The line to append and fsync.
-pub fn encode<R: Serialize>(entry: &Entry<R>) -> Result<Vec<u8>, JournalError> {
+pub fn encode<R: Serialize>(entry: &JournalEntry<R>) -> Result<Vec<u8>, JournalError> {
     let json = serde_json::to_string(entry).map_err(|error| JournalError::Unwritable(error.to_string()))?;
     Ok(format!("{}{json}\n", header_of(json.as_bytes())).into_bytes())
 }

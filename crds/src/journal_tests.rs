@@ -5,43 +5,48 @@ fn id() -> RestoreId {
     RestoreId::new("ns", "a", 1, "ab")
 }
 
-fn records() -> Vec<Record> {
+fn records() -> Vec<JournalRecord> {
     let facts = ServedFacts { cluster_id: EtcdClusterId(u64::MAX), revision: 10, compact_revision: 9, hash: u32::MAX };
-    let inodes = Inodes { old_member: u64::MAX, new_member: 2, wal: Some(WalInodes { old: 3, new: 4 }) };
+    let inodes = ExchangedInodes { old_member: u64::MAX, new_member: 2, wal: Some(WalInodes { old: 3, new: 4 }) };
     vec![
-        Record::Sealed { restore_id: id(), order_digest: "0".repeat(64).parse().unwrap() },
-        Record::NoOldData,
-        Record::Staged,
-        Record::Safety { taken: true },
-        Record::IntendQuiesced,
-        Record::IntendPrepared { inodes },
-        Record::IntendServed,
-        Record::Served { facts },
-        Record::IntendVerified,
-        Record::Attempted { verdict: Verdict::Commit, reason: Reason::AllVerified },
-        Record::Surrendered,
-        Record::Resumed,
-        Record::Learned { verdict: Verdict::Commit, from: DecisionSource::Store },
-        Record::IntendObeyed,
-        Record::GivenBack,
-        Record::LeftDown { program: StoppedProgram::Etcd },
-        Record::ReleaseGranted,
-        Record::Released,
-        Record::Settled,
-        Record::Waited,
-        Record::Left { reason: Reason::Cancelled },
-        Record::Ended { restore_id: id(), outcome: Outcome::Committed },
+        JournalRecord::Sealed { restore_id: id(), order_digest: "0".repeat(64).parse().unwrap() },
+        JournalRecord::NoOldData,
+        JournalRecord::Staged,
+        JournalRecord::Safety { taken: true },
+        JournalRecord::IntendQuiesced,
+        JournalRecord::IntendPrepared { inodes },
+        JournalRecord::IntendServed,
+        JournalRecord::Served { facts },
+        JournalRecord::IntendVerified,
+        JournalRecord::Attempted { verdict: RestoreVerdict::Commit, reason: Reason::AllVerified },
+        JournalRecord::Surrendered,
+        JournalRecord::Resumed,
+        JournalRecord::Learned { verdict: RestoreVerdict::Commit, from: DecisionSource::Store },
+        JournalRecord::IntendObeyed,
+        JournalRecord::GivenBack,
+        JournalRecord::LeftDown { program: StoppedProgram::Etcd },
+        JournalRecord::ReleaseGranted,
+        JournalRecord::Released,
+        JournalRecord::Settled,
+        JournalRecord::Waited,
+        JournalRecord::Left { reason: Reason::Cancelled },
+        JournalRecord::Ended { restore_id: id(), outcome: Outcome::Committed },
     ]
 }
 
-fn entries() -> Vec<Entry> {
+fn entries() -> Vec<JournalEntry> {
     let numbered = records().into_iter().zip(0..);
     numbered
-        .map(|(record, sequence)| Entry { format: JOURNAL_FORMAT, sequence, elapsed_millis: 10 * sequence, record })
+        .map(|(record, sequence)| JournalEntry {
+            format: JOURNAL_FORMAT,
+            sequence,
+            elapsed_millis: 10 * sequence,
+            record,
+        })
         .collect()
 }
 
-fn text(entries: &[Entry]) -> Vec<u8> {
+fn text(entries: &[JournalEntry]) -> Vec<u8> {
     entries.iter().flat_map(|entry| encode(entry).unwrap()).collect()
 }
 
@@ -49,7 +54,7 @@ fn text(entries: &[Entry]) -> Vec<u8> {
 fn every_record_reads_back() {
     let bytes = text(&entries());
     assert_eq!(decode(&bytes).unwrap(), Journal::Entries { entries: entries(), good: bytes.len() });
-    assert_eq!(decode::<Record>(b"").unwrap(), Journal::Entries { entries: vec![], good: 0 });
+    assert_eq!(decode::<JournalRecord>(b"").unwrap(), Journal::Entries { entries: vec![], good: 0 });
 }
 
 #[test]
@@ -73,7 +78,7 @@ fn a_bit_that_changed_in_a_whole_line_is_refused_also_in_the_last_one() {
         for bit in 0..8 {
             let mut changed = bytes.clone();
             changed[position] ^= 1 << bit;
-            match decode::<Record>(&changed) {
+            match decode::<JournalRecord>(&changed) {
                 Err(JournalError::Damaged { line: _ }) => {}
                 // Without its newline the last line looks torn.
                 Ok(Journal::Entries { entries: read, good: _ }) if position + 1 == bytes.len() => {
@@ -89,17 +94,17 @@ fn a_bit_that_changed_in_a_whole_line_is_refused_also_in_the_last_one() {
 fn lines_out_of_order_and_lines_that_are_missing_are_refused() {
     let mut swapped = entries();
     swapped.swap(3, 4);
-    assert_eq!(decode::<Record>(&text(&swapped)), Err(JournalError::Damaged { line: 4 }));
+    assert_eq!(decode::<JournalRecord>(&text(&swapped)), Err(JournalError::Damaged { line: 4 }));
     let mut gap = entries();
     gap.remove(2);
-    assert_eq!(decode::<Record>(&text(&gap)), Err(JournalError::Damaged { line: 3 }));
+    assert_eq!(decode::<JournalRecord>(&text(&gap)), Err(JournalError::Damaged { line: 3 }));
 }
 
 #[test]
 fn a_record_that_this_format_does_not_know_is_refused() {
     let json = r#"{"format":1,"sequence":0,"elapsedMillis":0,"record":{"kind":"Levitated"}}"#;
     let line = format!("{:06} {:08x} {json}\n", json.len(), crc32fast::hash(json.as_bytes()));
-    assert_eq!(decode::<Record>(line.as_bytes()), Err(JournalError::Damaged { line: 1 }));
+    assert_eq!(decode::<JournalRecord>(line.as_bytes()), Err(JournalError::Damaged { line: 1 }));
 }
 
 fn of_format_2(record: &str) -> Vec<u8> {
@@ -111,11 +116,11 @@ fn of_format_2(record: &str) -> Vec<u8> {
 
 #[test]
 fn a_newer_format_is_refused_unless_it_says_that_the_restore_is_over() {
-    let error = decode::<Record>(&of_format_2(r#"{"kind":"Levitated"}"#)).unwrap_err();
+    let error = decode::<JournalRecord>(&of_format_2(r#"{"kind":"Levitated"}"#)).unwrap_err();
     assert_eq!(error, JournalError::Newer { line: 2, format: 2 });
     let over = format!(r#"{{"kind":"Ended","restoreId":"{}","outcome":"Committed","later":1}}"#, id());
     let read = decode(&of_format_2(&over)).unwrap();
-    assert_eq!(read, Journal::<Record>::EndedElsewhere { restore_id: Some(id()), outcome: Outcome::Committed });
+    assert_eq!(read, Journal::<JournalRecord>::EndedElsewhere { restore_id: Some(id()), outcome: Outcome::Committed });
 }
 
 /// As format 1 writes them. A restore under way must be readable by the program that is installed meanwhile: who
@@ -165,7 +170,7 @@ fn the_records_of_the_second_machine_are_written_as_their_format_says() {
         (MemberRecord::Rejoined, r#"{"kind":"Rejoined"}"#),
         (MemberRecord::Ended { outcome: Outcome::RolledBack }, r#"{"kind":"Ended","outcome":"RolledBack"}"#),
     ];
-    let entry = |(record, sequence)| Entry { format: JOURNAL_FORMAT, sequence, elapsed_millis: 7, record };
+    let entry = |(record, sequence)| JournalEntry { format: JOURNAL_FORMAT, sequence, elapsed_millis: 7, record };
     let entries: Vec<_> = frozen.iter().map(|(record, _)| *record).zip(0..).map(entry).collect();
     for (record, text) in frozen {
         assert_eq!(serde_json::to_string(&record).unwrap(), text);
@@ -175,7 +180,7 @@ fn the_records_of_the_second_machine_are_written_as_their_format_says() {
     assert_eq!(decode::<MemberRecord>(&bytes).unwrap(), Journal::Entries { entries, good });
     // Its end is one that every version reads, without the name of a restore.
     let over = of_format_2(r#"{"kind":"Ended","outcome":"RolledBack","later":1}"#);
-    let read = decode::<Record>(&over).unwrap();
+    let read = decode::<JournalRecord>(&over).unwrap();
     assert_eq!(read, Journal::EndedElsewhere { restore_id: None, outcome: Outcome::RolledBack });
 }
 
@@ -184,7 +189,7 @@ fn a_later_version_that_went_on_after_an_end_is_not_taken_for_ended() {
     let mut bytes = of_format_2(r#"{"kind":"Ended","outcome":"RolledBack"}"#);
     let json = r#"{"format":2,"sequence":2,"record":{"kind":"Levitated"}}"#;
     bytes.extend(format!("{:06} {:08x} {json}\n", json.len(), crc32fast::hash(json.as_bytes())).into_bytes());
-    assert_eq!(decode::<Record>(&bytes), Err(JournalError::Newer { line: 2, format: 2 }));
+    assert_eq!(decode::<JournalRecord>(&bytes), Err(JournalError::Newer { line: 2, format: 2 }));
 }
 
 /// This line was written by format 1 and must be readable, and be written, for ever.
@@ -193,8 +198,9 @@ fn the_terminal_line_is_frozen() {
     let frozen = b"000131 645c99f9 \
                    {\"format\":1,\"sequence\":0,\"elapsedMillis\":61000,\"record\":{\"kind\":\"Ended\",\
                    \"restoreId\":\"0123456789abcdef0123\",\"outcome\":\"RolledBack\"}}\n";
-    let record = Record::Ended { restore_id: "0123456789abcdef0123".parse().unwrap(), outcome: Outcome::RolledBack };
-    let entry = Entry { format: 1, sequence: 0, elapsed_millis: 61_000, record };
+    let record =
+        JournalRecord::Ended { restore_id: "0123456789abcdef0123".parse().unwrap(), outcome: Outcome::RolledBack };
+    let entry = JournalEntry { format: 1, sequence: 0, elapsed_millis: 61_000, record };
     assert_eq!(String::from_utf8(encode(&entry).unwrap()).unwrap(), String::from_utf8_lossy(frozen));
     assert_eq!(decode(frozen).unwrap(), Journal::Entries { entries: vec![entry], good: frozen.len() });
 }

@@ -26,7 +26,7 @@ pub const IMPORTED: &str = "etcd.lifeboat.dev/imported";
 /// same archive, and no new run.
 pub const RECORD: &str = "etcd.lifeboat.dev/record";
 /// Annotation on a location: claims a prefix that other hosts own; the value must be the UID of the cluster's
-/// kube-system.
+/// kube-system. `undo-rebuild-TIME` takes a location back from the masters that were rebuilt at that time.
 pub const TAKE_OVER: &str = "etcd.lifeboat.dev/take-over";
 /// Annotation on a restore: restore a backup of another cluster; the value must be the UID of that cluster's
 /// kube-system.

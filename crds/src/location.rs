@@ -11,11 +11,7 @@ use crate::{Condition, Time};
 
 // The names of release 0.1.0.
 #[doc(hidden)]
-pub use self::DirectoryView as Sight;
-
-// The names of release 0.1.0.
-#[doc(hidden)]
-pub use self::EncryptionSpec as Encryption;
+pub use self::{DirectoryView as Sight, EncryptionSpec as Encryption, LocationOwner as Owner};
 
 /// What the API server asks of a prefix.
 const IS_PLAIN_PREFIX: &str = "!self.startsWith('/') && !self.endsWith('/') && !self.contains('//') && \
@@ -373,7 +369,7 @@ pub struct EtcdBackupLocationStatus {
     pub clock_skew_seconds: Option<i64>,
     /// The cluster and masters that may write and delete here, from `owner.json`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub owner: Option<Owner>,
+    pub owner: Option<LocationOwner>,
     /// Number, size and age of this cluster's archives in the location.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backups: Option<ArchiveSummary>,
@@ -425,7 +421,7 @@ const fn is_zero(count: &i64) -> bool {
 
 /// `owner.json`: whose prefix it is.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Owner {
+pub struct LocationOwner {
     /// UID of the cluster's kube-system namespace.
     #[schemars(length(max = 64))]
     pub uid: String,
@@ -491,7 +487,7 @@ pub struct LocationResult {
     pub time: Option<Time>,
     /// What `owner.json` says.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub owner: Option<Owner>,
+    pub owner: Option<LocationOwner>,
     /// The annotation `etcd.lifeboat.dev/take-over` as the agent saw it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]

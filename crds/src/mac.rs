@@ -17,7 +17,7 @@ use zeroize::Zeroize;
 
 use crate::document::{DocumentError, Envelope, FORMAT_MAJOR, canonical_json, exact_digest};
 use crate::identifier::NodeName;
-use crate::mark::{Decision, Mark, MarkStep, NodeOutcome};
+use crate::mark::{DecisionRecord, MarkStep, NodeOutcome, ProgressMark};
 use crate::order::{Order, OrderDigest, RestoreId};
 use crate::signing::SigningKey;
 
@@ -142,7 +142,7 @@ impl MacDocument for Order {
     }
 }
 
-impl MacDocument for Mark {
+impl MacDocument for ProgressMark {
     fn fits(&self, subject: &MacSubject<'_>) -> bool {
         let MacSubject { kind: _, cluster: _, restore_id, node, step, order_digest } = *subject;
         let is_own = self.restore_id == *restore_id && self.node_name == *node && self.order_digest == *order_digest;
@@ -150,7 +150,7 @@ impl MacDocument for Mark {
     }
 }
 
-impl MacDocument for Decision {
+impl MacDocument for DecisionRecord {
     fn fits(&self, subject: &MacSubject<'_>) -> bool {
         let MacSubject { kind: _, cluster: _, restore_id, node, step, order_digest } = *subject;
         let is_own = self.restore_id == *restore_id && self.node_name == *node && self.order_digest == *order_digest;
@@ -258,7 +258,7 @@ pub fn open_decision(
     order: &Order,
     digest: &OrderDigest,
     envelope: Envelope<Value>,
-) -> Result<Decision, MacError> {
+) -> Result<DecisionRecord, MacError> {
     let writer = envelope.payload.get("nodeName").and_then(Value::as_str);
     let member = order.members.iter().find(|member| Some(member.node_name.as_str()) == writer);
     let node = &member.ok_or(MacError::Forged)?.node_name;

@@ -1,5 +1,5 @@
 use super::*;
-use crate::mark::{Claim, Outcome, Reason, Verdict};
+use crate::mark::{CompletedStep, Outcome, Reason, RestoreVerdict};
 
 const KEY: [u8; 32] = [7; 32];
 
@@ -11,16 +11,22 @@ fn order_digest() -> OrderDigest {
     "1".repeat(64).parse().unwrap()
 }
 
-fn mark(node: &NodeName) -> Mark {
-    Mark { restore_id: id(), order_digest: order_digest(), node_name: node.clone(), claim: Claim::Verified, counter: 3 }
+fn mark(node: &NodeName) -> ProgressMark {
+    ProgressMark {
+        restore_id: id(),
+        order_digest: order_digest(),
+        node_name: node.clone(),
+        claim: CompletedStep::Verified,
+        counter: 3,
+    }
 }
 
-fn decision(node: &str) -> Decision {
-    Decision {
+fn decision(node: &str) -> DecisionRecord {
+    DecisionRecord {
         restore_id: id(),
         order_digest: order_digest(),
         node_name: node.into(),
-        verdict: Verdict::Commit,
+        verdict: RestoreVerdict::Commit,
         reason: Reason::AllVerified,
         message: Reason::AllVerified.to_string(),
     }
@@ -32,7 +38,7 @@ fn a_mark_counts_only_in_its_own_place_under_its_own_order() {
     let (m0, m1) = (NodeName::from("m0"), NodeName::from("m1"));
     let place = MacSubject::mark("uid", &id, &order, &m0, MarkStep::Verified);
     let sealed = seal(&key, &place, &mark(&m0)).unwrap();
-    assert_eq!(open::<Mark>(&key, &place, sealed.clone()).unwrap(), mark(&m0));
+    assert_eq!(open::<ProgressMark>(&key, &place, sealed.clone()).unwrap(), mark(&m0));
 
     let other_id = RestoreId::new("n", "a", 2, "s");
     let other_order = "0".repeat(64).parse().unwrap();
@@ -44,7 +50,10 @@ fn a_mark_counts_only_in_its_own_place_under_its_own_order() {
         MacSubject::mark("other", &id, &order, &m0, MarkStep::Verified),
         MacSubject { kind: DocumentKind::Decision, ..place },
     ] {
-        assert!(matches!(open::<Mark>(&key, &elsewhere, sealed.clone()), Err(MacError::Forged)), "{elsewhere:?}");
+        assert!(
+            matches!(open::<ProgressMark>(&key, &elsewhere, sealed.clone()), Err(MacError::Forged)),
+            "{elsewhere:?}"
+        );
     }
 }
 
@@ -54,13 +63,13 @@ fn content_that_says_to_belong_elsewhere_is_refused_though_its_mac_fits() {
     let place = MacSubject::mark("uid", &id, &order, &m0, MarkStep::Verified);
     let other_order: OrderDigest = "0".repeat(64).parse().unwrap();
     for misplaced in [
-        Mark { node_name: "m1".into(), ..mark(&m0) },
-        Mark { claim: Claim::Prepared, ..mark(&m0) },
-        Mark { restore_id: RestoreId::new("n", "a", 2, "s"), ..mark(&m0) },
-        Mark { order_digest: other_order, ..mark(&m0) },
+        ProgressMark { node_name: "m1".into(), ..mark(&m0) },
+        ProgressMark { claim: CompletedStep::Prepared, ..mark(&m0) },
+        ProgressMark { restore_id: RestoreId::new("n", "a", 2, "s"), ..mark(&m0) },
+        ProgressMark { order_digest: other_order, ..mark(&m0) },
     ] {
         let sealed = seal(&key, &place, &misplaced).unwrap();
-        assert!(matches!(open::<Mark>(&key, &place, sealed), Err(MacError::Misplaced)), "{misplaced:?}");
+        assert!(matches!(open::<ProgressMark>(&key, &place, sealed), Err(MacError::Misplaced)), "{misplaced:?}");
     }
 }
 
@@ -71,10 +80,10 @@ fn changed_content_another_key_and_no_mac_are_refused() {
     let sealed = seal(&key, &place, &mark(&m0)).unwrap();
     let mut changed = sealed.clone();
     changed.payload["counter"] = 4.into();
-    assert!(matches!(open::<Mark>(&key, &place, changed), Err(MacError::Forged)));
-    assert!(matches!(open::<Mark>(&RestoreKey::new([8; 32]), &place, sealed), Err(MacError::Forged)));
+    assert!(matches!(open::<ProgressMark>(&key, &place, changed), Err(MacError::Forged)));
+    assert!(matches!(open::<ProgressMark>(&RestoreKey::new([8; 32]), &place, sealed), Err(MacError::Forged)));
     let bare = Envelope::unsigned(serde_json::to_value(mark(&m0)).unwrap());
-    assert!(matches!(open::<Mark>(&key, &place, bare), Err(MacError::Missing)));
+    assert!(matches!(open::<ProgressMark>(&key, &place, bare), Err(MacError::Missing)));
     assert!(!format!("{key:?}").contains('7'));
 }
 
@@ -85,7 +94,7 @@ fn fields_of_a_newer_minor_version_are_covered_and_passed_over() {
     let mut later = serde_json::to_value(mark(&m0)).unwrap();
     later["later"] = true.into();
     let sealed = seal(&key, &place, &later).unwrap();
-    assert_eq!(open::<Mark>(&key, &place, sealed).unwrap(), mark(&m0));
+    assert_eq!(open::<ProgressMark>(&key, &place, sealed).unwrap(), mark(&m0));
 }
 
 #[test]
@@ -174,12 +183,12 @@ fn a_mark_or_decision_of_another_version_is_not_read_as_one_of_this() {
     let mut unknown = serde_json::to_value(mark(&m0)).unwrap();
     unknown["claim"]["step"] = "Levitated".into();
     let sealed = seal(&key, &place, &unknown).unwrap();
-    assert!(matches!(open::<Mark>(&key, &place, sealed), Err(MacError::Document(_))));
+    assert!(matches!(open::<ProgressMark>(&key, &place, sealed), Err(MacError::Document(_))));
     let mut unknown = serde_json::to_value(decision("m0")).unwrap();
     unknown["verdict"] = "Perhaps".into();
     let place = MacSubject::decision("uid", &id, &order, &m0);
     let sealed = seal(&key, &place, &unknown).unwrap();
-    assert!(matches!(open::<Decision>(&key, &place, sealed), Err(MacError::Document(_))));
+    assert!(matches!(open::<DecisionRecord>(&key, &place, sealed), Err(MacError::Document(_))));
 }
 
 #[test]

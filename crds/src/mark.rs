@@ -11,10 +11,14 @@ use serde::{Deserialize, Serialize};
 use crate::identifier::NodeName;
 use crate::order::{EtcdClusterId, OrderDigest, OrderedRequest, RestoreId};
 
+// The names of release 0.1.0.
+#[doc(hidden)]
+pub use self::{CompletedStep as Claim, DecisionRecord as Decision, ProgressMark as Mark, RestoreVerdict as Verdict};
+
 /// What a node says of itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Mark {
+pub struct ProgressMark {
     /// The restore.
     pub restore_id: RestoreId,
     /// The order that this node sealed.
@@ -22,7 +26,7 @@ pub struct Mark {
     /// The node.
     pub node_name: NodeName,
     /// What it has done.
-    pub claim: Claim,
+    pub claim: CompletedStep,
     /// Counts up while the node lives; that it changes is what others look at, never a clock.
     pub counter: u64,
 }
@@ -30,7 +34,7 @@ pub struct Mark {
 /// What a node has done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(tag = "step", rename_all_fields = "camelCase")]
-pub enum Claim {
+pub enum CompletedStep {
     /// The new data lies on its disk, proven; its old etcd still serves.
     Staged,
     /// The safety backup is taken, or skipped as the plan said.
@@ -51,7 +55,7 @@ pub enum Claim {
     /// lose one object, also the decision, and still say what was decided.
     Learned {
         /// Which.
-        verdict: Verdict,
+        verdict: RestoreVerdict,
     },
     /// It left before it was Verified: no Commit can exist.
     Left {
@@ -68,21 +72,21 @@ pub enum Claim {
 /// Names of the objects that marks are stored in, one a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum MarkStep {
-    /// Of [`Claim::Staged`].
+    /// Of [`CompletedStep::Staged`].
     Staged,
-    /// Of [`Claim::Safety`].
+    /// Of [`CompletedStep::Safety`].
     Safety,
-    /// Of [`Claim::Prepared`].
+    /// Of [`CompletedStep::Prepared`].
     Prepared,
-    /// Of [`Claim::Served`].
+    /// Of [`CompletedStep::Served`].
     Served,
-    /// Of [`Claim::Verified`].
+    /// Of [`CompletedStep::Verified`].
     Verified,
-    /// Of [`Claim::Learned`].
+    /// Of [`CompletedStep::Learned`].
     Learned,
-    /// Of [`Claim::Left`].
+    /// Of [`CompletedStep::Left`].
     Left,
-    /// Of [`Claim::Ended`].
+    /// Of [`CompletedStep::Ended`].
     Ended,
 }
 
@@ -114,7 +118,7 @@ impl MarkStep {
     }
 }
 
-impl Claim {
+impl CompletedStep {
     /// The object it is stored in.
     pub const fn step(&self) -> MarkStep {
         match self {
@@ -149,14 +153,14 @@ pub struct ServedFacts {
 
 /// The end that all members share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Verdict {
+pub enum RestoreVerdict {
     /// The new data is the cluster's data.
     Commit,
     /// The old data is put back.
     Rollback,
 }
 
-impl fmt::Display for Verdict {
+impl fmt::Display for RestoreVerdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Commit => "Commit",
@@ -165,7 +169,7 @@ impl fmt::Display for Verdict {
     }
 }
 
-impl Verdict {
+impl RestoreVerdict {
     /// The one that it is not.
     pub const fn other(self) -> Self {
         match self {
@@ -233,10 +237,10 @@ pub enum Outcome {
 
 impl Outcome {
     /// The decision that it obeys.
-    pub const fn verdict(self) -> Verdict {
+    pub const fn verdict(self) -> RestoreVerdict {
         match self {
-            Self::Committed => Verdict::Commit,
-            Self::RolledBack => Verdict::Rollback,
+            Self::Committed => RestoreVerdict::Commit,
+            Self::RolledBack => RestoreVerdict::Rollback,
         }
     }
 }
@@ -244,7 +248,7 @@ impl Outcome {
 /// `decision.json`: created once; the first writer wins, and everybody obeys what it reads back.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Decision {
+pub struct DecisionRecord {
     /// The restore.
     pub restore_id: RestoreId,
     /// The order it decides.
@@ -252,7 +256,7 @@ pub struct Decision {
     /// The node that wrote it.
     pub node_name: NodeName,
     /// What is to be done.
-    pub verdict: Verdict,
+    pub verdict: RestoreVerdict,
     /// Why.
     pub reason: Reason,
     /// The same for people, with what is known beside: which step failed, and how.
@@ -335,20 +339,20 @@ mod tests {
 
     #[test]
     fn a_claim_is_named_by_its_step() {
-        assert_eq!(serde_json::to_value(Claim::Verified).unwrap(), json!({"step": "Verified"}));
+        assert_eq!(serde_json::to_value(CompletedStep::Verified).unwrap(), json!({"step": "Verified"}));
         let facts = ServedFacts {
             cluster_id: EtcdClusterId(1),
             revision: 1_000_000_007,
             compact_revision: 1_000_000_007,
             hash: 9,
         };
-        let claim = Claim::Served { facts };
+        let claim = CompletedStep::Served { facts };
         assert_eq!(
             serde_json::to_value(claim).unwrap(),
             json!({"step": "Served", "facts": {"clusterId": "0000000000000001", "revision": 1_000_000_007,
                 "compactRevision": 1_000_000_007, "hash": 9}})
         );
-        assert_eq!(serde_json::from_value::<Claim>(serde_json::to_value(claim).unwrap()).unwrap(), claim);
+        assert_eq!(serde_json::from_value::<CompletedStep>(serde_json::to_value(claim).unwrap()).unwrap(), claim);
     }
 
     #[test]

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::document::Envelope;
 use crate::identifier::BackupId;
-use crate::location::Owner;
+use crate::location::LocationOwner;
 
 // The names of release 0.1.0.
 #[doc(hidden)]
@@ -24,7 +24,7 @@ pub type ExpiredDocument = Envelope<DeletionRecord>;
 pub struct OwnerRecord {
     /// Cluster and hosts.
     #[serde(flatten)]
-    pub owner: Owner,
+    pub owner: LocationOwner,
     /// The last take-over, if there was one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub taken_over: Option<TakenOver>,

@@ -11,7 +11,7 @@ use crate::{Condition, Time};
 
 // The names of release 0.1.0.
 #[doc(hidden)]
-pub use self::{MemberAgreement as Agreement, MemberDivergence as Divergence};
+pub use self::{ClientCertificateStatus as Certificates, MemberAgreement as Agreement, MemberDivergence as Divergence};
 
 /// One master as its agent sees it. Made by the agent; the name is the node's.
 #[derive(CustomResource, KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -148,7 +148,7 @@ pub struct MemberFacts {
     pub free_bytes: Option<FreeBytes>,
     /// Expiry of the client certificate that the agent uses for etcd.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub certificates: Option<Certificates>,
+    pub certificates: Option<ClientCertificateStatus>,
     /// Version of the agent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
@@ -253,7 +253,7 @@ pub struct FreeBytes {
 /// The client certificate the agent uses.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Certificates {
+pub struct ClientCertificateStatus {
     /// When the certificate expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_after: Option<Time>,

@@ -22,7 +22,7 @@ use crate::document::{DocumentError, Envelope, digest, exact_digest};
 use crate::identifier::{BackupId, NodeName};
 use crate::mac::{MacError, MacSubject, RestoreKey, open, stamp};
 use crate::restore::RestartKubelets;
-use crate::signing::{Domain, KnownKeys, SignatureState, SigningKey};
+use crate::signing::{KnownKeys, SignatureDomain, SignatureState, SigningKey};
 
 /// `order.json` as stored.
 pub type OrderDocument = Envelope<Order>;
@@ -232,7 +232,7 @@ impl Order {
         let payload = serde_json::to_value(self).map_err(DocumentError::Malformed)?;
         let digest = OrderDigest(exact_digest(&payload)?);
         let envelope = match author {
-            Some(author) => Envelope::sign(payload, Domain::ORDER, author)?,
+            Some(author) => Envelope::sign(payload, SignatureDomain::ORDER, author)?,
             None => Envelope::unsigned(payload),
         };
         stamp(key, &self.subject(&digest), envelope)
@@ -313,7 +313,7 @@ impl ReceivedOrder {
     pub fn read(bytes: &[u8], known: &KnownKeys) -> Result<Self, DocumentError> {
         let envelope = Envelope::<Value>::from_bytes(bytes)?;
         let digest = OrderDigest(exact_digest(&envelope.payload)?);
-        let signature = envelope.verify(Domain::ORDER, known);
+        let signature = envelope.verify(SignatureDomain::ORDER, known);
         let order = envelope.clone().understand::<Order>()?.payload;
         Ok(Self { order, digest, signature, envelope })
     }
@@ -424,7 +424,7 @@ impl ActiveSlot {
     /// It cannot be written as canonical JSON, exactly.
     pub fn publish(&self, author: Option<&SigningKey>) -> Result<SlotDocument, DocumentError> {
         match author {
-            Some(author) => Envelope::sign(self.clone(), Domain::SLOT, author),
+            Some(author) => Envelope::sign(self.clone(), SignatureDomain::SLOT, author),
             None => Ok(Envelope::unsigned(self.clone())),
         }
     }
@@ -435,7 +435,7 @@ impl ActiveSlot {
     /// It is no slot, or one of a later version.
     pub fn read(bytes: &[u8], known: &KnownKeys) -> Result<(Self, SignatureState), DocumentError> {
         let envelope = Envelope::<Value>::from_bytes(bytes)?;
-        let signature = envelope.verify(Domain::SLOT, known);
+        let signature = envelope.verify(SignatureDomain::SLOT, known);
         Ok((envelope.understand::<Self>()?.payload, signature))
     }
 }

@@ -127,9 +127,9 @@ fn an_order_that_nobody_of_this_installation_signed_is_not_believed_though_its_m
 #[test]
 fn a_signature_of_another_kind_of_document_is_none_of_an_order() {
     let (author, known) = author();
-    let as_manifest = Envelope::sign(value(), Domain::MANIFEST, &author).unwrap();
+    let as_manifest = Envelope::sign(value(), SignatureDomain::MANIFEST, &author).unwrap();
     assert_eq!(received(&as_manifest, &known).signature, SignatureState::Invalid);
-    let as_slot = Envelope::sign(value(), Domain::SLOT, &author).unwrap();
+    let as_slot = Envelope::sign(value(), SignatureDomain::SLOT, &author).unwrap();
     assert_eq!(received(&as_slot, &known).signature, SignatureState::Invalid);
 }
 

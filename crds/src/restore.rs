@@ -10,6 +10,10 @@ use crate::reference::{KeySelector, ObjectName};
 use crate::work::{Assignment, Execution, TaskError};
 use crate::{Condition, Time};
 
+// The names of release 0.1.0.
+#[doc(hidden)]
+pub use self::WorkersStatus as Workers;
+
 /// A request to restore etcd: the whole cluster from a backup, or one member from the quorum. Nothing happens before
 /// its plan is approved. Write access to this kind equals cluster-admin.
 #[derive(CustomResource, KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -303,7 +307,7 @@ pub struct EtcdRestoreStatus {
     pub outage_seconds: Option<i64>,
     /// Whether the worker nodes came back after the restore.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub workers: Option<Workers>,
+    pub workers: Option<WorkersStatus>,
 }
 
 /// Result of the tasks Plan and Order.
@@ -635,7 +639,7 @@ pub struct NodeProgress {
 
 /// How the other nodes fared.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Workers {
+pub struct WorkersStatus {
     /// Number of worker nodes.
     pub total: i32,
     /// Number of workers whose Node leases are being renewed again.

@@ -21,6 +21,10 @@ use zeroize::Zeroizing;
 
 use crate::document::{DocumentError, Envelope, canonical_json, refuse_inexact};
 
+// The names of release 0.1.0.
+#[doc(hidden)]
+pub use self::SignatureDomain as Domain;
+
 /// Name of the Secret with this installation's key, made by the operator in its own namespace.
 pub const INSTALLATION_SECRET: &str = "lifeboat-installation";
 /// Key in that Secret: the private key, PKCS#8 in PEM (`openssl pkey` reads it).
@@ -30,9 +34,9 @@ pub const SIGNING_PUB: &str = "signing.pub";
 
 /// What kind of document a signature is for: the line that the signed bytes begin with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Domain(&'static str);
+pub struct SignatureDomain(&'static str);
 
-impl Domain {
+impl SignatureDomain {
     /// `manifest.json`.
     pub const MANIFEST: Self = Self("etcd.lifeboat.dev/manifest\n");
     /// `order.json` of a restore.
@@ -236,7 +240,7 @@ impl<T: Serialize + for<'de> Deserialize<'de>> Envelope<T> {
     ///
     /// # Errors
     /// The payload cannot be written as canonical JSON, exactly.
-    pub fn sign(payload: T, domain: Domain, key: &SigningKey) -> Result<Self, DocumentError> {
+    pub fn sign(payload: T, domain: SignatureDomain, key: &SigningKey) -> Result<Self, DocumentError> {
         let signed = signed_bytes(domain, &serde_json::to_value(&payload)?)?;
         let signature = STANDARD.encode(key.0.sign(&signed).to_bytes());
         let key_id = Some(key.public().id().to_string());
@@ -247,7 +251,7 @@ impl<T: Serialize + for<'de> Deserialize<'de>> Envelope<T> {
 /// On the payload as it was received, before anything is left out that this version does not understand.
 impl Envelope<Value> {
     /// What the signature of this document is worth.
-    pub fn verify(&self, domain: Domain, known: &KnownKeys) -> SignatureState {
+    pub fn verify(&self, domain: SignatureDomain, known: &KnownKeys) -> SignatureState {
         let Self { format_version: _, payload, key_id, signature, mac: _ } = self;
         let (id, signature) = match (key_id, signature) {
             (None, None) => return SignatureState::Unsigned,
@@ -265,7 +269,7 @@ impl Envelope<Value> {
     }
 }
 
-fn signed_bytes(domain: Domain, payload: &Value) -> Result<Vec<u8>, DocumentError> {
+fn signed_bytes(domain: SignatureDomain, payload: &Value) -> Result<Vec<u8>, DocumentError> {
     refuse_inexact(payload)?;
     let mut bytes = domain.0.as_bytes().to_vec();
     bytes.extend(canonical_json(payload)?);

@@ -2,7 +2,7 @@ use super::*;
 use proptest::prelude::*;
 use serde_json::json;
 
-const OTHER: Domain = Domain("etcd.lifeboat.dev/other\n");
+const OTHER: SignatureDomain = SignatureDomain("etcd.lifeboat.dev/other\n");
 
 fn key(first: u8) -> SigningKey {
     SigningKey::from_seed([first; 32])
@@ -15,7 +15,7 @@ fn knows(keys: &[&SigningKey]) -> KnownKeys {
 }
 
 fn signed(payload: Value) -> Envelope<Value> {
-    Envelope::sign(payload, Domain::MANIFEST, &key(1)).unwrap()
+    Envelope::sign(payload, SignatureDomain::MANIFEST, &key(1)).unwrap()
 }
 
 #[test]
@@ -47,10 +47,10 @@ fn each_state_of_a_signature_is_told_apart() {
         ("minor format raised", with(|d| d.format_version = "1.9".into()), SignatureState::Valid(mine.public().id())),
     ];
     for (case, document, expected) in cases {
-        assert_eq!(document.verify(Domain::MANIFEST, &knows(&[&mine, &other])), expected, "{case}");
+        assert_eq!(document.verify(SignatureDomain::MANIFEST, &knows(&[&mine, &other])), expected, "{case}");
     }
     assert_eq!(good.verify(OTHER, &knows(&[&mine])), SignatureState::Invalid, "a signature of another kind");
-    assert_eq!(good.verify(Domain::MANIFEST, &knows(&[&other])), SignatureState::Unknown(mine.public().id()));
+    assert_eq!(good.verify(SignatureDomain::MANIFEST, &knows(&[&other])), SignatureState::Unknown(mine.public().id()));
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn a_reader_that_does_not_know_a_newer_field_verifies_it_all_the_same() {
     }
     let bytes = signed(json!({"a": 1, "later": {"b": [1, 2]}})).to_bytes().unwrap();
     let received = Envelope::<Value>::from_bytes(&bytes).unwrap();
-    assert!(matches!(received.verify(Domain::MANIFEST, &knows(&[&key(1)])), SignatureState::Valid(_)));
+    assert!(matches!(received.verify(SignatureDomain::MANIFEST, &knows(&[&key(1)])), SignatureState::Valid(_)));
     assert_eq!(received.understand::<OldDocument>().unwrap().payload, OldDocument { a: 1 });
 }
 
@@ -75,7 +75,7 @@ fn order_and_white_space_do_not_matter() {
         document.key_id.unwrap()
     );
     let received = Envelope::<Value>::from_bytes(text.as_bytes()).unwrap();
-    assert!(matches!(received.verify(Domain::MANIFEST, &knows(&[&key(1)])), SignatureState::Valid(_)));
+    assert!(matches!(received.verify(SignatureDomain::MANIFEST, &knows(&[&key(1)])), SignatureState::Valid(_)));
 }
 
 #[test]
@@ -83,8 +83,8 @@ fn a_number_that_canonical_json_would_round_is_neither_signed_nor_believed() {
     let exact = signed(json!({"n": 9_007_199_254_740_991_i64}));
     let mut rounded = exact.clone();
     rounded.payload = json!({"n": 9_007_199_254_740_993_i64});
-    assert_eq!(rounded.verify(Domain::MANIFEST, &knows(&[&key(1)])), SignatureState::Invalid);
-    let error = Envelope::sign(rounded.payload, Domain::MANIFEST, &key(1)).unwrap_err();
+    assert_eq!(rounded.verify(SignatureDomain::MANIFEST, &knows(&[&key(1)])), SignatureState::Invalid);
+    let error = Envelope::sign(rounded.payload, SignatureDomain::MANIFEST, &key(1)).unwrap_err();
     assert!(matches!(error, DocumentError::NotExact(_)), "{error}");
 }
 
@@ -148,7 +148,7 @@ proptest! {
         let bytes = signed(payload).to_bytes().unwrap();
         let received = Envelope::<Value>::from_bytes(&bytes).unwrap();
         prop_assert_eq!(
-            received.verify(Domain::MANIFEST, &knows(&[&key(1)])),
+            received.verify(SignatureDomain::MANIFEST, &knows(&[&key(1)])),
             SignatureState::Valid(key(1).public().id())
         );
     }
@@ -163,6 +163,6 @@ proptest! {
         let target = document.payload.pointer_mut(place).unwrap();
         prop_assume!(*target != other);
         *target = other;
-        prop_assert_eq!(document.verify(Domain::MANIFEST, &knows(&[&key(1)])), SignatureState::Invalid);
+        prop_assert_eq!(document.verify(SignatureDomain::MANIFEST, &knows(&[&key(1)])), SignatureState::Invalid);
     }
 }

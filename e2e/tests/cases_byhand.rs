@@ -114,7 +114,7 @@ impl ByHandCase<'_> {
             Ok(())
         };
         let backup = format!("{LIFEBOAT} etcd backup --file /root/slow/etcd.db");
-        let late = ["was not whole within 4 s", "--transfer-seconds"];
+        let late = ["did not finish within 4 s", "--transfer-seconds"];
         ended_within(format!("{backup} --transfer-seconds 4"), 1, &late, 8).await?;
         for signal in ["INT", "TERM"] {
             let line = format!("timeout --kill-after 30 --signal {signal} 4 {backup}");
@@ -177,11 +177,11 @@ impl ByHandCase<'_> {
         self.lifeboat("backup create --quiet --location all.yaml --name prod").await?.done()?;
         let listed = self.lifeboat("backup list --location one.yaml -o json").await?.done()?.json()?;
         ensure!(listed.as_array().is_some_and(|listed| listed.len() == 1), "{listed}");
-        let words = ["below prod/ there are archives of a cluster"];
+        let words = ["but prod/ below it does"];
         self.lifeboat("backup list --location forgotten.yaml").await?.refused(&words)?;
         self.lifeboat("backup create --location blank.yaml")
             .await?
-            .refused(&["with a blank at its end: write \"demo\""])?;
+            .refused(&["with a space at its end: write \"demo\""])?;
         for _ in 0..2 {
             self.lifeboat("backup create -q --location one.yaml").await?.done()?;
         }

@@ -57,7 +57,7 @@ async fn all_at_once(masters: &TestMasters) -> Result<()> {
         let status = masters.run_program(node, LIFEBOAT, &["restore", "status"]).await?.done()?;
         told.push(status.out);
     }
-    ensure!(told.iter().any(|words| words.contains("the alarm CORRUPT of the snapshot was taken back")), "{told:?}");
+    ensure!(told.iter().any(|words| words.contains("the alarm CORRUPT of the snapshot was cleared")), "{told:?}");
     Ok(())
 }
 

@@ -206,7 +206,7 @@ async fn two_clusters_share_a_prefix(cluster: &TestCluster) -> Result<()> {
     ensure!(names.len() == 3, "{names:?}");
     let note = condition(&location, "Ready").unwrap()["message"].as_str().unwrap();
     println!("{note}");
-    ensure!(note.contains("20200101-000000-0123abce") && note.contains("not of this one"), "{note}");
+    ensure!(note.contains("20200101-000000-0123abce") && note.contains("not to this one"), "{note}");
     ensure!(note.contains("1 objects belong to no backup") && note.contains("notes.txt"), "{note}");
     ensure!(note.contains(&uid) && mine.join("backups/notes.txt").exists() && theirs.join("manifest.json").exists());
     let available = condition(&location, "Available").unwrap();

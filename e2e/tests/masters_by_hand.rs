@@ -41,7 +41,7 @@ async fn restore_in_vain(masters: &TestMasters, node: &TestbedNode) -> Result<()
     node.pod_running("etcd", SERVES).await?;
     let moved = format!("--file {FILE} --manifest-dir /root/manifests");
     let said = restore_beside_a_kubelet(masters, node, &moved).await?;
-    paste(said.refused(&["the kubelet still follows /etc/kubernetes/manifests/etcd.yaml.backup"])?).await?;
+    paste(said.refused(&["the kubelet still watches /etc/kubernetes/manifests/etcd.yaml.backup"])?).await?;
     node.pod_gone("etcd", SERVES).await?;
 
     let wal = format!("{VOLUME}/member/wal");
@@ -94,7 +94,7 @@ async fn the_pages_for_administrators_do_what_they_say() -> Result<()> {
     // Whoever leaves step 1 out would restore between two starts of etcd.
     let forgotten = restore_beside_a_kubelet(&masters, first, &format!("--file {FILE}")).await?;
     let all = "mv /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/manifests/kube-apiserver.yaml /etc/";
-    forgotten.refused(&["the kubelet follows", all, "--manifest-dir"])?;
+    forgotten.refused(&["the kubelet watches", all, "--manifest-dir"])?;
     stop_by(&masters, KUBEADM, "etcd").await?;
     restore_in_vain(&masters, first).await?;
     restore(&masters, &commands(KUBEADM, "restore, first master")).await?;
@@ -102,7 +102,7 @@ async fn the_pages_for_administrators_do_what_they_say() -> Result<()> {
     // The supervisor comes too late on this one: its etcd ends at every start, and tells nothing any more.
     masters.damage(second).await?;
     let said = type_commands(&masters, second, &commands(KUBEADM, "supervise, every master")).await?;
-    ensure!(said.contains(&format!("the others are looked for at https://{}:2379", first.ip)), "{said}");
+    ensure!(said.contains(&format!("look for the other members at https://{}:2379", first.ip)), "{said}");
     type_commands(&masters, second, &commands(ONE_MEMBER, "damaged master")).await?;
     masters.see_equal().await?;
     for node in [first, third] {

@@ -224,7 +224,7 @@ async fn manifests_are_signed_and_an_altered_one_is_refused() -> Result<()> {
     let (code, said) = lifeboat.run(&["backup", "verify", id, "--host-keys", &known]).await?;
     ensure!(code == Some(0) && said.contains(&format!("signed by {key}, a key known")), "{code:?} {said}");
     let (code, said) = lifeboat.run(&["backup", "verify", id, "--host-keys", "/nowhere"]).await?;
-    ensure!(code == Some(0) && said.contains("not known on this host"), "{code:?} {said}");
+    ensure!(code == Some(0) && said.contains("not known on this machine"), "{code:?} {said}");
     let public = keys.join(format!("installation-{key}.pub"));
     let trust = ["backup", "describe", id, "-o", "json", "--host-keys", "/nowhere", "--trust-keys"];
     let (code, said) = lifeboat.run(&[&trust[..], &[&public.to_string_lossy()]].concat()).await?;

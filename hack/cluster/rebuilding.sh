@@ -84,7 +84,7 @@ backs_up() {
   local began=$SECONDS
   has_backed_up() { [ "$(newest_manifest)" -nt "$store/printed" ] && is_rebuildable Succeeded; }
   PAUSE=2 eventually 420 "the next backup" has_backed_up
-  [[ $(status "etcdbs/$schedule" .missedRuns.message) != *"still goes on"* ]] || fail "a run waited for a master that is gone"
+  [[ $(status "etcdbs/$schedule" .missedRuns.message) != *"is still running"* ]] || fail "a run waited for a master that is gone"
   measured "the next backup" "after $((SECONDS - began)) s"
 }
 

@@ -24,7 +24,7 @@ use lifeboat_crds::BackupId;
 use lifeboat_crds::manifest::Manifest;
 use lifeboat_crds::signing::SignatureState;
 use lifeboat_master::host::keys::HostKeysError;
-use lifeboat_snapshot::Facts;
+use lifeboat_snapshot::CheckedSnapshot;
 use lifeboat_storage::StoreError;
 use tokio_util::sync::CancellationToken;
 
@@ -130,7 +130,7 @@ pub struct ArchiveLocationArguments {
 
 impl ArchiveLocationArguments {
     /// The location, as its file describes it.
-    pub fn described(&self) -> Result<LocationFile, LocationFileError> {
+    pub fn read_location_file(&self) -> Result<LocationFile, LocationFileError> {
         LocationFile::read_named(&self.location, self.name.as_deref())
     }
 
@@ -342,7 +342,7 @@ pub async fn run_archive_command(
 /// An archive whose snapshot lies in a file.
 pub struct FetchedArchive {
     pub found: FoundManifest,
-    pub facts: Facts,
+    pub facts: CheckedSnapshot,
     pub file: PathBuf,
 }
 

@@ -36,7 +36,7 @@ use lifeboat_master::host::fingerprint::read_fingerprints;
 use lifeboat_master::host::identity::HostId;
 use lifeboat_master::host::last_comparison::{ComparisonFinding, LastComparison};
 use lifeboat_master::node::disused::disused_etcd_message;
-use lifeboat_snapshot::{CheckDepth, Content, HashKv, HashKvError};
+use lifeboat_snapshot::{CheckDepth, ContentCheck, HashKv, HashKvError};
 use lifeboat_storage::{ObjectKey, ObjectStore};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
@@ -301,7 +301,7 @@ impl BackupRunner {
             VerificationLevel::Checksum => return Ok(proof),
             VerificationLevel::Content | VerificationLevel::Members => prove_content(proof, archive, bounds).await?,
         };
-        let Content::Verified(database) = &proof.content else { return Ok(proof) };
+        let ContentCheck::Verified(database) = &proof.content else { return Ok(proof) };
         let question = ComparisonRequest {
             endpoint: &source.endpoint,
             status: &source.status,

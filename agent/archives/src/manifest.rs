@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use lifeboat_crds::document::{DocumentError, Envelope};
 use lifeboat_crds::manifest::Manifest;
-use lifeboat_crds::signing::{Domain, KnownKeys, SignatureState};
+use lifeboat_crds::signing::{KnownKeys, SignatureDomain, SignatureState};
 use lifeboat_crds::{BackupId, layout};
 use lifeboat_storage::{ObjectKey, ObjectStore, RetryPolicy, StoreError, retry};
 use serde_json::Value;
@@ -125,7 +125,7 @@ impl ClusterManifests<'_> {
 fn read_manifest(bytes: &[u8], backup: &BackupId, known: &KnownKeys) -> Result<FoundManifest, ManifestError> {
     let wrong = |source| ManifestError::Document { backup: backup.clone(), source };
     let received = Envelope::<Value>::from_bytes(bytes).map_err(wrong)?;
-    let signature = received.verify(Domain::MANIFEST, known);
+    let signature = received.verify(SignatureDomain::MANIFEST, known);
     let manifest = received.understand::<Manifest>().map_err(wrong)?.payload;
     if manifest.backup_id != *backup {
         return Err(ManifestError::Foreign { expected: backup.clone(), found: manifest.backup_id });
@@ -161,7 +161,7 @@ mod tests {
     fn what_a_manifest_says_and_what_its_signature_is_worth_come_together() {
         let key = SigningKey::from_seed([1; 32]);
         let mut known = KnownKeys::default();
-        let signed = SealedManifest::sign(manifest(), Domain::MANIFEST, &key).unwrap().to_bytes().unwrap();
+        let signed = SealedManifest::sign(manifest(), SignatureDomain::MANIFEST, &key).unwrap().to_bytes().unwrap();
         let found = read_manifest(&signed, &id(), &known).unwrap();
         assert_eq!(
             found,
@@ -185,7 +185,7 @@ mod tests {
         known.insert(key.public());
         let mut later = serde_json::to_value(manifest()).unwrap();
         later["snapshot"]["later"] = json!("x");
-        let bytes = Envelope::sign(later, Domain::MANIFEST, &key).unwrap().to_bytes().unwrap();
+        let bytes = Envelope::sign(later, SignatureDomain::MANIFEST, &key).unwrap().to_bytes().unwrap();
         assert!(matches!(read_manifest(&bytes, &id(), &known).unwrap().signature, SignatureState::Valid(_)));
         let without = String::from_utf8(bytes).unwrap().replace(",\"later\":\"x\"", "");
         assert_eq!(read_manifest(without.as_bytes(), &id(), &known).unwrap().signature, SignatureState::Invalid);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use lifeboat_etcd::client::MemberClient;
 use lifeboat_etcd::error::EtcdError;
 use lifeboat_etcd::snapshot::{SnapshotLimits, SnapshotRequest, open_snapshot};
-use lifeboat_snapshot::{Facts, Options, SnapshotError, Verifier};
+use lifeboat_snapshot::{CheckedSnapshot, SnapshotError, Verifier, VerifyOptions};
 use tokio_util::sync::CancellationToken;
 
 use crate::archive::progress::{TaskProgress, TaskStage};
@@ -53,7 +53,7 @@ pub async fn save_snapshot(
     target: &Path,
     progress: &TaskProgress,
     cancel: &CancellationToken,
-) -> Result<Facts, SaveError> {
+) -> Result<CheckedSnapshot, SaveError> {
     let partial = PartialFile::make(target)?;
     let write = async {
         let mut writing = partial.begin()?;
@@ -71,7 +71,7 @@ pub async fn save_snapshot(
 }
 
 /// Reads a member's snapshot and proves it, and keeps nothing.
-pub async fn prove_member(client: &MemberClient, save: SaveOptions) -> Result<Facts, SaveError> {
+pub async fn prove_member(client: &MemberClient, save: SaveOptions) -> Result<CheckedSnapshot, SaveError> {
     read(client, save, None, &TaskProgress::default()).await
 }
 
@@ -80,7 +80,7 @@ async fn read(
     save: SaveOptions,
     mut into: Option<(&PartialFile, &mut BackgroundWriter)>,
     progress: &TaskProgress,
-) -> Result<Facts, SaveError> {
+) -> Result<CheckedSnapshot, SaveError> {
     let SaveOptions { transfer, require_leader } = save;
     let limits = SnapshotLimits { transfer, no_progress: NO_PROGRESS };
     let mut stream = open_snapshot(client, SnapshotRequest { limits, bytes_per_second: None, require_leader }).await?;
@@ -89,7 +89,7 @@ async fn read(
     if let Some((partial, _)) = &into {
         partial.check_space(stream.size)?;
     }
-    let mut verifier = Verifier::new(Options::default());
+    let mut verifier = Verifier::new(VerifyOptions::default());
     let mut buffer = Vec::with_capacity(BUFFER);
     while let Some(chunk) = stream.next_chunk().await? {
         verifier.update(&chunk)?;

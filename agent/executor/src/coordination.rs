@@ -14,8 +14,8 @@ use lifeboat_crds::NodeName;
 use lifeboat_crds::document::{DocumentError, Envelope, exact_digest};
 use lifeboat_crds::mac::{MacDocument, MacError, MacSubject, RestoreKey, open, open_decision, seal};
 use lifeboat_crds::mark::{
-    Claim, Decision, Mark, MarkStep, NodeOutcome, Outcome, Reason, Verdict, decision_key, mark_key, marks_prefix,
-    order_key, outcome_key,
+    CompletedStep, DecisionRecord, MarkStep, NodeOutcome, Outcome, ProgressMark, Reason, RestoreVerdict, decision_key,
+    mark_key, marks_prefix, order_key, outcome_key,
 };
 use lifeboat_crds::order::{Order, OrderDigest};
 use lifeboat_protocol::observed::{DecisionInStore, MemberMarks, OrderInStore, StoreReading};
@@ -73,7 +73,7 @@ impl From<DocumentError> for CoordinationError {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct MarkWithMessage {
     #[serde(flatten)]
-    mark: Mark,
+    mark: ProgressMark,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     message: Option<String>,
 }
@@ -92,7 +92,7 @@ pub struct CoordinationState {
     /// `decision.json`.
     pub decision: DecisionInStore,
     /// What it says for people, where it is authentic.
-    pub decided: Option<Decision>,
+    pub decided: Option<DecisionRecord>,
     /// Marks by seat.
     pub marks: Vec<MemberMarks>,
     /// Why the first member that gave up did so, where one has.
@@ -151,7 +151,7 @@ impl CoordinationStore {
             let node = member.node_name.clone();
             let subject = MacSubject::mark(&self.order.cluster, &self.order.restore_id, &self.digest, &node, step);
             match self.open::<MarkWithMessage>(&subject, &bytes) {
-                Ok(MarkWithMessage { mark: Mark { claim, counter, .. }, message }) => {
+                Ok(MarkWithMessage { mark: ProgressMark { claim, counter, .. }, message }) => {
                     given_up.take(&node, claim, message);
                     if let Some(marks) = seats.get_mut(seat) {
                         marks.take_in(claim, || self.heard.hear(&node, counter, now));
@@ -175,9 +175,9 @@ impl CoordinationStore {
     ///
     /// # Errors
     /// It may be written or not.
-    pub async fn show(&self, claim: Claim, counter: u64, words: Option<&str>) -> Result<(), CoordinationError> {
+    pub async fn show(&self, claim: CompletedStep, counter: u64, words: Option<&str>) -> Result<(), CoordinationError> {
         let step = claim.step();
-        let mark = Mark {
+        let mark = ProgressMark {
             restore_id: self.order.restore_id.clone(),
             order_digest: self.digest.clone(),
             node_name: self.node.clone(),
@@ -199,8 +199,13 @@ impl CoordinationStore {
     ///
     /// # Errors
     /// It may be written or not.
-    pub async fn propose(&self, verdict: Verdict, reason: Reason, message: String) -> Result<(), CoordinationError> {
-        let decision = Decision {
+    pub async fn propose(
+        &self,
+        verdict: RestoreVerdict,
+        reason: Reason,
+        message: String,
+    ) -> Result<(), CoordinationError> {
+        let decision = DecisionRecord {
             restore_id: self.order.restore_id.clone(),
             order_digest: self.digest.clone(),
             node_name: self.node.clone(),
@@ -319,7 +324,7 @@ impl CoordinationStore {
         open(&self.key, subject, Envelope::<Value>::from_bytes(bytes)?)
     }
 
-    fn open_decision(&self, bytes: &[u8]) -> Result<Decision, MacError> {
+    fn open_decision(&self, bytes: &[u8]) -> Result<DecisionRecord, MacError> {
         open_decision(&self.key, &self.order, &self.digest, Envelope::<Value>::from_bytes(bytes)?)
     }
 }
@@ -332,20 +337,20 @@ struct GiveUpReasons {
 }
 
 impl GiveUpReasons {
-    fn take(&mut self, node: &NodeName, claim: Claim, message: Option<String>) {
+    fn take(&mut self, node: &NodeName, claim: CompletedStep, message: Option<String>) {
         match claim {
-            Claim::Left { reason: Reason::PeerLeft } => self.followed = self.followed.take().or(message),
-            Claim::Left { reason } => {
+            CompletedStep::Left { reason: Reason::PeerLeft } => self.followed = self.followed.take().or(message),
+            CompletedStep::Left { reason } => {
                 let words = message.unwrap_or_else(|| reason.to_string());
                 self.first.get_or_insert_with(|| format!("{node}: {words}"));
             }
-            Claim::Staged
-            | Claim::Safety { taken: _ }
-            | Claim::Prepared
-            | Claim::Served { facts: _ }
-            | Claim::Verified
-            | Claim::Learned { verdict: _ }
-            | Claim::Ended { outcome: _ } => {}
+            CompletedStep::Staged
+            | CompletedStep::Safety { taken: _ }
+            | CompletedStep::Prepared
+            | CompletedStep::Served { facts: _ }
+            | CompletedStep::Verified
+            | CompletedStep::Learned { verdict: _ }
+            | CompletedStep::Ended { outcome: _ } => {}
         }
     }
 

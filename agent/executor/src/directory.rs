@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use lifeboat_crds::NodeName;
 use lifeboat_crds::document::DocumentError;
-use lifeboat_crds::journal::{Entry, JOURNAL_FORMAT, JournalError, Record, encode};
+use lifeboat_crds::journal::{JOURNAL_FORMAT, JournalEntry, JournalError, JournalRecord, encode};
 use lifeboat_crds::mac::{MacError, RestoreKey};
 use lifeboat_crds::order::{Order, OrderDigest, ReceivedOrder, RestoreId};
 use lifeboat_crds::signing::KnownKeys;
@@ -200,10 +200,12 @@ pub fn seal_order(
     if directory.root.symlink_metadata().is_ok() {
         return Err(RestoreDirectoryError::Exists(directory.root));
     }
-    let sealed = Record::Sealed { restore_id: id.clone(), order_digest: digest.clone() };
+    let sealed = JournalRecord::Sealed { restore_id: id.clone(), order_digest: digest.clone() };
     let mut first = Vec::new();
-    for (record, sequence) in [Some(sealed), (!has_data).then_some(Record::NoOldData)].into_iter().flatten().zip(0..) {
-        first.extend(encode(&Entry { format: JOURNAL_FORMAT, sequence, elapsed_millis: 0, record })?);
+    for (record, sequence) in
+        [Some(sealed), (!has_data).then_some(JournalRecord::NoOldData)].into_iter().flatten().zip(0..)
+    {
+        first.extend(encode(&JournalEntry { format: JOURNAL_FORMAT, sequence, elapsed_millis: 0, record })?);
     }
     let making = RestoreDirectory { root: lifeboat.join(format!("{SEALING}{id}")) };
     make(&making, bytes, key, Some(&first))?;

@@ -1,7 +1,7 @@
 //! What the executor acts on: one master, behind a trait. The protocol says what, a machine knows how.
 
 use async_trait::async_trait;
-use lifeboat_crds::journal::Record;
+use lifeboat_crds::journal::JournalRecord;
 use lifeboat_protocol::observed::{AdministratorRequests, HostState};
 use lifeboat_protocol::{Effect, JournalSummary};
 use tokio_util::sync::CancellationToken;
@@ -61,7 +61,7 @@ pub enum ExecutorNotice<'a> {
     /// Told before the journal has it.
     GivesUp(&'a str),
     /// A record is in the journal. Wishes that it answers are taken away.
-    Recorded(&'a Record),
+    Recorded(&'a JournalRecord),
     /// Something in the bucket proves nothing.
     Ignored(&'a str),
 }

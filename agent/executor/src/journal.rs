@@ -11,7 +11,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use lifeboat_crds::journal::{Entry, JOURNAL_FORMAT, Journal, JournalError, Record, decode, encode};
+use lifeboat_crds::journal::{JOURNAL_FORMAT, Journal, JournalEntry, JournalError, JournalRecord, decode, encode};
 use lifeboat_crds::mark::Outcome;
 use lifeboat_crds::order::RestoreId;
 use serde::Serialize;
@@ -54,11 +54,11 @@ impl JournalFileError {
 
 /// The journal of one restore on this node, open for appending. Nobody else has it.
 #[derive(Debug)]
-pub struct JournalFile<R = Record> {
+pub struct JournalFile<R = JournalRecord> {
     path: PathBuf,
     /// `None` once an entry could not be written.
     file: Option<File>,
-    entries: Vec<Entry<R>>,
+    entries: Vec<JournalEntry<R>>,
     _lock: File,
 }
 
@@ -83,7 +83,7 @@ impl<R: Serialize + DeserializeOwned> JournalFile<R> {
     }
 
     /// Every entry, oldest first.
-    pub fn entries(&self) -> &[Entry<R>] {
+    pub fn entries(&self) -> &[JournalEntry<R>] {
         &self.entries
     }
 
@@ -94,7 +94,7 @@ impl<R: Serialize + DeserializeOwned> JournalFile<R> {
     pub fn append(&mut self, record: R, elapsed: Duration) -> Result<(), JournalFileError> {
         let path = self.path.clone();
         let mut file = self.file.take().ok_or_else(|| JournalFileError::Closed(path.clone()))?;
-        let entry = Entry {
+        let entry = JournalEntry {
             format: JOURNAL_FORMAT,
             sequence: self.entries.len() as u64,
             elapsed_millis: u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX),
@@ -111,10 +111,12 @@ impl<R: Serialize + DeserializeOwned> JournalFile<R> {
 
 /// How long the API was away on this master, or is by now: from the moment at which services were about to be stopped
 /// until the API server answered again. Nothing where none were.
-pub fn outage_of(entries: &[Entry]) -> Option<Duration> {
-    let begins = entries.iter().find(|entry| entry.record == Record::IntendQuiesced)?;
+pub fn outage_of(entries: &[JournalEntry]) -> Option<Duration> {
+    let begins = entries.iter().find(|entry| entry.record == JournalRecord::IntendQuiesced)?;
     // Old data that was put back has no Released: its end follows on the API server's answer.
-    let is_end = |record: &Record| matches!(record, Record::Released | Record::Ended { restore_id: _, outcome: _ });
+    let is_end = |record: &JournalRecord| {
+        matches!(record, JournalRecord::Released | JournalRecord::Ended { restore_id: _, outcome: _ })
+    };
     let ends = entries.iter().find(|entry| is_end(&entry.record)).or(entries.last())?;
     Some(Duration::from_millis(ends.elapsed_millis.saturating_sub(begins.elapsed_millis)))
 }
@@ -166,9 +168,9 @@ mod tests {
     use super::*;
     use lifeboat_crds::order::OrderDigest;
 
-    fn sealed() -> Record {
+    fn sealed() -> JournalRecord {
         let order_digest: OrderDigest = "0".repeat(64).parse().unwrap();
-        Record::Sealed { restore_id: RestoreId::new("n", "a", 1, "s"), order_digest }
+        JournalRecord::Sealed { restore_id: RestoreId::new("n", "a", 1, "s"), order_digest }
     }
 
     fn paths(dir: &Path) -> (PathBuf, PathBuf) {
@@ -186,7 +188,7 @@ mod tests {
         std::fs::write(dir.path().join("journal"), "").unwrap();
         let mut journal = open(dir.path()).unwrap();
         journal.append(sealed(), Duration::ZERO).unwrap();
-        journal.append(Record::Staged, Duration::from_millis(1500)).unwrap();
+        journal.append(JournalRecord::Staged, Duration::from_millis(1500)).unwrap();
         let before = journal.entries().to_vec();
         drop(journal);
         let again = open(dir.path()).unwrap();
@@ -196,8 +198,8 @@ mod tests {
 
     #[test]
     fn the_api_is_away_from_the_first_stop_to_its_release_or_to_the_end_of_a_way_back() {
-        let entries = |records: &[(Record, u64)]| -> Vec<Entry> {
-            let entry = |(record, elapsed_millis): &(Record, u64)| Entry {
+        let entries = |records: &[(JournalRecord, u64)]| -> Vec<JournalEntry> {
+            let entry = |(record, elapsed_millis): &(JournalRecord, u64)| JournalEntry {
                 format: JOURNAL_FORMAT,
                 sequence: 0,
                 elapsed_millis: *elapsed_millis,
@@ -205,14 +207,17 @@ mod tests {
             };
             records.iter().map(entry).collect()
         };
-        let ended = |outcome| Record::Ended { restore_id: RestoreId::new("n", "a", 1, "s"), outcome };
-        let outage = |records: &[(Record, u64)]| outage_of(&entries(records)).map(|outage| outage.as_millis());
-        let (stop, wait) = ((Record::IntendQuiesced, 5_000), (Record::Waited, 9_000));
-        assert_eq!(outage(&[(Record::Staged, 1_000), (ended(Outcome::RolledBack), 2_000)]), None);
+        let ended = |outcome| JournalRecord::Ended { restore_id: RestoreId::new("n", "a", 1, "s"), outcome };
+        let outage = |records: &[(JournalRecord, u64)]| outage_of(&entries(records)).map(|outage| outage.as_millis());
+        let (stop, wait) = ((JournalRecord::IntendQuiesced, 5_000), (JournalRecord::Waited, 9_000));
+        assert_eq!(outage(&[(JournalRecord::Staged, 1_000), (ended(Outcome::RolledBack), 2_000)]), None);
         assert_eq!(outage(&[stop.clone(), wait.clone()]), Some(4_000), "by now");
         assert_eq!(outage(&[stop.clone(), wait.clone(), (ended(Outcome::RolledBack), 9_500)]), Some(4_500));
         let end = (ended(Outcome::Committed), 60_000);
-        assert_eq!(outage(&[stop, wait, (Record::Released, 12_000), (Record::Settled, 30_000), end]), Some(7_000));
+        assert_eq!(
+            outage(&[stop, wait, (JournalRecord::Released, 12_000), (JournalRecord::Settled, 30_000), end]),
+            Some(7_000)
+        );
     }
 
     #[test]
@@ -223,16 +228,16 @@ mod tests {
         let mut journal = open(dir.path()).unwrap();
         journal.append(sealed(), Duration::ZERO).unwrap();
         let whole = std::fs::read(&path).unwrap().len();
-        journal.append(Record::Staged, Duration::ZERO).unwrap();
+        journal.append(JournalRecord::Staged, Duration::ZERO).unwrap();
         drop(journal);
         let both = std::fs::read(&path).unwrap();
         for cut in whole..both.len() {
             std::fs::write(&path, &both[..cut]).unwrap();
             let mut journal = open(dir.path()).unwrap();
             assert_eq!(journal.entries().len(), 1, "cut at {cut}");
-            journal.append(Record::Waited, Duration::ZERO).unwrap();
+            journal.append(JournalRecord::Waited, Duration::ZERO).unwrap();
             drop(journal);
-            assert_eq!(open(dir.path()).unwrap().entries()[1].record, Record::Waited);
+            assert_eq!(open(dir.path()).unwrap().entries()[1].record, JournalRecord::Waited);
         }
     }
 
@@ -253,7 +258,7 @@ mod tests {
         std::fs::write(&path, "").unwrap();
         let mut journal = open(dir.path()).unwrap();
         journal.append(sealed(), Duration::ZERO).unwrap();
-        journal.append(Record::Staged, Duration::ZERO).unwrap();
+        journal.append(JournalRecord::Staged, Duration::ZERO).unwrap();
         drop(journal);
         let mut bytes = std::fs::read(&path).unwrap();
         bytes[30] ^= 1;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use lifeboat_crds::NodeName;
 use lifeboat_crds::document::Envelope;
 use lifeboat_crds::mac::open_decision;
-use lifeboat_crds::mark::{Verdict, decision_key};
+use lifeboat_crds::mark::{RestoreVerdict, decision_key};
 use lifeboat_crds::order::Order;
 use lifeboat_crds::signing::KnownKeys;
 use lifeboat_storage::ObjectStore;
@@ -30,7 +30,7 @@ pub struct PublishedOrder {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OrderProof {
     /// It is authentic, and so is its decision, where there is one.
-    Authentic(Option<Verdict>),
+    Authentic(Option<RestoreVerdict>),
     /// Its author or its key is not known here: it may be authentic all the same.
     Unknown,
 }

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use lifeboat_crds::NodeName;
-use lifeboat_crds::journal::Record;
-use lifeboat_crds::mark::{Claim, Outcome, Reason, Verdict};
+use lifeboat_crds::journal::JournalRecord;
+use lifeboat_crds::mark::{CompletedStep, Outcome, Reason, RestoreVerdict};
 use lifeboat_crds::order::RestoreId;
 use lifeboat_protocol::journal_summary::JournalSummaryError;
 use lifeboat_protocol::observed::{AdministratorRequests, FailedEffect, HostState, MemberMarks, StoreView};
@@ -79,8 +79,8 @@ fn keep_time(
     ledger: &mut JournalSummary,
     elapsed: Duration,
 ) -> Result<(), JournalFileError> {
-    journal.append(Record::Waited, elapsed)?;
-    *ledger = ledger.with(&Record::Waited, elapsed);
+    journal.append(JournalRecord::Waited, elapsed)?;
+    *ledger = ledger.with(&JournalRecord::Waited, elapsed);
     Ok(())
 }
 
@@ -334,14 +334,14 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
     /// A mark that is not there is due, and one that is there is renewed from time to time. Where the store has just
     /// refused one the next thing comes first: one that is read and takes no writes would keep this node from that for
     /// ever.
-    fn is_due(&self, claim: &Claim, sight: Option<&CoordinationState>) -> bool {
+    fn is_due(&self, claim: &CompletedStep, sight: Option<&CoordinationState>) -> bool {
         if self.refused {
             return false;
         }
         let seat = usize::from(self.sealed.terms.seat.0);
         let marks = sight.map_or(&[][..], |sight| &sight.marks);
         let is_staged = |marks: &MemberMarks| marks.staged.is_some();
-        if *claim == Claim::Staged && marks.get(seat).is_some_and(is_staged) {
+        if *claim == CompletedStep::Staged && marks.get(seat).is_some_and(is_staged) {
             let every = if marks.iter().all(is_staged) { RENEW_FOR_ALL } else { RENEW };
             return self.renewed.is_none_or(|at| at.elapsed() >= every);
         }
@@ -355,14 +355,14 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
     }
 
     /// Whether something was written that was not there before.
-    async fn show(&mut self, claim: Claim) -> bool {
+    async fn show(&mut self, claim: CompletedStep) -> bool {
         let counter = self.board.next_counter();
         let mut tries = 0;
         loop {
             tries += 1;
             match self.board.show(claim, counter, self.words_beside(&claim)).await {
                 Ok(()) => {
-                    let is_renewal = claim == Claim::Staged && self.renewed.is_some();
+                    let is_renewal = claim == CompletedStep::Staged && self.renewed.is_some();
                     self.renewed = Some(Instant::now());
                     (self.refused, self.refused_at) = (false, None);
                     return !is_renewal;
@@ -378,17 +378,17 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
     }
 
     /// What the people of the other masters are told beside a mark.
-    fn words_beside(&self, claim: &Claim) -> Option<&str> {
+    fn words_beside(&self, claim: &CompletedStep) -> Option<&str> {
         match (claim, &self.cause) {
-            (Claim::Left { reason }, Some((of, words))) if reason == of => Some(words),
+            (CompletedStep::Left { reason }, Some((of, words))) if reason == of => Some(words),
             _ => None,
         }
     }
 
     /// Why a restore ends here by this record, where more is known than its reason.
-    fn cause_of(&self, record: &Record, sight: Option<&CoordinationState>) -> Option<(Reason, String)> {
+    fn cause_of(&self, record: &JournalRecord, sight: Option<&CoordinationState>) -> Option<(Reason, String)> {
         let (reason, words) = match record {
-            Record::Left { reason } | Record::Attempted { verdict: Verdict::Rollback, reason } => {
+            JournalRecord::Left { reason } | JournalRecord::Attempted { verdict: RestoreVerdict::Rollback, reason } => {
                 let words = match reason {
                     Reason::StepFailed => self.impossible.clone(),
                     Reason::PeerLeft => sight.and_then(|sight| sight.given_up.clone()),
@@ -404,7 +404,9 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
                 (*reason, words)
             }
             // Who asked for it knows why.
-            Record::Learned { verdict: Verdict::Rollback, from: _ } if self.ledger.attempted.rollback.is_none() => {
+            JournalRecord::Learned { verdict: RestoreVerdict::Rollback, from: _ }
+                if self.ledger.attempted.rollback.is_none() =>
+            {
                 let decided = sight.and_then(|sight| sight.decided.as_ref());
                 (Reason::DecidedBefore, decided.map(|decided| format!("{}: {}", decided.node_name, decided.message)))
             }
@@ -413,7 +415,7 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
         words.filter(|words| !words.is_empty()).map(|words| (reason, words))
     }
 
-    fn record(&mut self, record: Record, sight: Option<&CoordinationState>) -> Result<(), ExecutorError> {
+    fn record(&mut self, record: JournalRecord, sight: Option<&CoordinationState>) -> Result<(), ExecutorError> {
         if let Some((reason, words)) = self.cause_of(&record, sight) {
             self.humans.tell(ExecutorNotice::GivesUp(&words));
             self.cause = Some((reason, words));
@@ -426,7 +428,7 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
         Ok(())
     }
 
-    async fn propose(&mut self, verdict: Verdict, reason: Reason) {
+    async fn propose(&mut self, verdict: RestoreVerdict, reason: Reason) {
         self.say(&format!("writing the decision {verdict} to the location: {reason}"));
         let message = match &self.cause {
             Some((of, words)) if *of == reason => format!("{reason}: {words}"),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use lifeboat_crds::NodeName;
 use lifeboat_crds::mac::RestoreKey;
-use lifeboat_crds::mark::{Verdict, order_key, slot_of_key, slots_prefix};
+use lifeboat_crds::mark::{RestoreVerdict, order_key, slot_of_key, slots_prefix};
 use lifeboat_crds::order::{ActiveSlot, Order, OrderDigest, ReceivedOrder, RestoreId};
 use lifeboat_crds::signing::{KnownKeys, SignatureState};
 use lifeboat_protocol::observed::{DecisionInStore, MemberMarks};
@@ -95,7 +95,7 @@ impl ProvenSlot {
 struct OrderProgress {
     begun: Vec<NodeName>,
     ended: Vec<NodeName>,
-    decision: Option<Verdict>,
+    decision: Option<RestoreVerdict>,
 }
 
 impl OrderProgress {

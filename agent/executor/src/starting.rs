@@ -10,7 +10,7 @@ use bytes::Bytes;
 use lifeboat_crds::NodeName;
 use lifeboat_crds::document::Envelope;
 use lifeboat_crds::mac::{MacError, RestoreKey};
-use lifeboat_crds::mark::{Reason, Verdict, order_key, slot_key};
+use lifeboat_crds::mark::{Reason, RestoreVerdict, order_key, slot_key};
 use lifeboat_crds::order::{ActiveSlot, Order, OrderDigest, ReceivedOrder, RestoreId};
 use lifeboat_crds::signing::{KnownKeys, SigningKey};
 use lifeboat_protocol::start::{
@@ -135,7 +135,7 @@ async fn roll_back(store: &Arc<dyn ObjectStore>, deserted: &ProvenSlot, next: &O
     let board =
         CoordinationStore::new(Arc::clone(store), (order.clone(), digest.clone()), key.clone(), &member.node_name);
     let message = format!("its members are gone for good, as the order of restore {} says", next.restore_id);
-    let written = board.propose(Verdict::Rollback, Reason::Cancelled, message).await;
+    let written = board.propose(RestoreVerdict::Rollback, Reason::Cancelled, message).await;
     Ok(written.map_err(SlotError::from)?)
 }
 

@@ -2,7 +2,7 @@
 //!
 //! A later mark counts for an earlier one: a node that is Prepared was Staged, whatever became of that mark.
 
-use lifeboat_crds::mark::{Outcome, ServedFacts, Verdict};
+use lifeboat_crds::mark::{Outcome, RestoreVerdict, ServedFacts};
 
 use crate::member_index::{MemberIndex, MemberSet};
 use crate::observed::{MarkFreshness, MemberMarks};
@@ -51,7 +51,7 @@ pub(crate) fn own_marks(marks: &[MemberMarks], seat: MemberIndex) -> MemberMarks
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MarkedDecision {
     Nothing,
-    One(Verdict),
+    One(RestoreVerdict),
     /// Both; no member that keeps to the protocol wrote that.
     Both,
 }
@@ -59,12 +59,12 @@ pub(crate) enum MarkedDecision {
 /// What the marks say was decided. A member that ended was certain; one that had learnt it only may have learnt another
 /// since.
 pub(crate) fn decision_in_marks(marks: &[MemberMarks]) -> MarkedDecision {
-    let says = |shown: fn(&MemberMarks) -> Option<Verdict>| {
+    let says = |shown: fn(&MemberMarks) -> Option<RestoreVerdict>| {
         let has = |verdict| marks.iter().any(|marks| shown(marks) == Some(verdict));
-        match (has(Verdict::Commit), has(Verdict::Rollback)) {
+        match (has(RestoreVerdict::Commit), has(RestoreVerdict::Rollback)) {
             (false, false) => MarkedDecision::Nothing,
-            (true, false) => MarkedDecision::One(Verdict::Commit),
-            (false, true) => MarkedDecision::One(Verdict::Rollback),
+            (true, false) => MarkedDecision::One(RestoreVerdict::Commit),
+            (false, true) => MarkedDecision::One(RestoreVerdict::Rollback),
             (true, true) => MarkedDecision::Both,
         }
     };
@@ -74,7 +74,7 @@ pub(crate) fn decision_in_marks(marks: &[MemberMarks]) -> MarkedDecision {
     }
 }
 
-pub(crate) fn has_ended_by(marks: &[MemberMarks], verdict: Verdict) -> bool {
+pub(crate) fn has_ended_by(marks: &[MemberMarks], verdict: RestoreVerdict) -> bool {
     marks.iter().any(|marks| marks.ended == Some(verdict.outcome()))
 }
 

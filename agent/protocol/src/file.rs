@@ -5,7 +5,7 @@
 //! the exchange is written down, whatever goes wrong leaves the old data alone. Then it ends, or is taken back whole.
 //! Once its end is written down nothing takes it back: etcd may have voted with the new data.
 
-use lifeboat_crds::journal::{Inodes, Record};
+use lifeboat_crds::journal::{ExchangedInodes, JournalRecord};
 use lifeboat_crds::mark::{Outcome, Reason};
 
 use crate::journal_summary::JournalSummary;
@@ -29,7 +29,7 @@ pub struct ObservedFileRestore {
     pub placed: PlacedTrees,
     pub staging: StagingState,
     /// Inodes of the directories to exchange; `None` until both are there.
-    pub inodes: Option<Inodes>,
+    pub inodes: Option<ExchangedInodes>,
     /// Nothing uses the data in place or the restored, and nothing can begin to.
     pub is_locked: bool,
     /// The file system refused to put the restored data in place.
@@ -53,7 +53,7 @@ pub enum FileRestoreStep {
     Start,
     Hold,
     /// Append to the journal, with fsync.
-    Record(Record),
+    Record(JournalRecord),
     End(Outcome),
     /// Do this. Doing it twice does no harm. Where it fails, and no exchange was begun, the file is put aside as
     /// `restore.db.failed`.
@@ -108,7 +108,7 @@ pub fn decide_file(seen: &ObservedFileRestore) -> FileRestoreStep {
 fn stage(seen: &ObservedFileRestore) -> FileRestoreStep {
     match (seen.staging, seen.inodes) {
         (StagingState::Proven, Some(_)) if !seen.is_locked => FileRestoreStep::Carry(FileEffect::TakeLocks),
-        (StagingState::Proven, Some(inodes)) => FileRestoreStep::Record(Record::IntendPrepared { inodes }),
+        (StagingState::Proven, Some(inodes)) => FileRestoreStep::Record(JournalRecord::IntendPrepared { inodes }),
         (StagingState::Proven | StagingState::Partial | StagingState::Absent, _) => {
             FileRestoreStep::Carry(FileEffect::Stage)
         }
@@ -120,7 +120,7 @@ fn exchange(seen: &ObservedFileRestore) -> FileRestoreStep {
         Some(tree) if !seen.is_refused => FileRestoreStep::Carry(FileEffect::Exchange { tree, to: DataSide::New }),
         None if seen.volume.is_ordered && !seen.is_refused => FileRestoreStep::End(Outcome::Committed),
         // The file system refuses, be it only to make the exchange last; or the power went since the data was proven.
-        Some(_) | None => FileRestoreStep::Record(Record::Left { reason: Reason::StepFailed }),
+        Some(_) | None => FileRestoreStep::Record(JournalRecord::Left { reason: Reason::StepFailed }),
     }
 }
 
@@ -140,8 +140,9 @@ mod tests {
 
     #[test]
     fn an_exchange_that_may_not_last_is_taken_back() {
-        let inodes = Inodes { old_member: 1, new_member: 2, wal: Some(WalInodes { old: 3, new: 4 }) };
-        let journal = JournalSummary::default().with(&Record::IntendPrepared { inodes }, std::time::Duration::ZERO);
+        let inodes = ExchangedInodes { old_member: 1, new_member: 2, wal: Some(WalInodes { old: 3, new: 4 }) };
+        let journal =
+            JournalSummary::default().with(&JournalRecord::IntendPrepared { inodes }, std::time::Duration::ZERO);
         let seen = |is_refused| ObservedFileRestore {
             volume: DataVolumeState { has_file: true, has_failed: false, journal, is_ordered: true },
             placed: PlacedTrees { member: PlacedTree::New, wal: Some(PlacedTree::New) },
@@ -151,6 +152,9 @@ mod tests {
             is_refused,
         };
         assert_eq!(decide_file(&seen(false)), FileRestoreStep::End(Outcome::Committed));
-        assert_eq!(decide_file(&seen(true)), FileRestoreStep::Record(Record::Left { reason: Reason::StepFailed }));
+        assert_eq!(
+            decide_file(&seen(true)),
+            FileRestoreStep::Record(JournalRecord::Left { reason: Reason::StepFailed })
+        );
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lifeboat_crds::journal::{Record, StoppedProgram};
+use lifeboat_crds::journal::{JournalRecord, StoppedProgram};
 
 use crate::fully_stopped;
 use crate::next_step::{DataSide, Effect, NextStep, WaitReason};
@@ -21,13 +21,13 @@ pub(crate) fn is_waited_for(seen: &Observed<'_>, within: Duration) -> bool {
 /// may be for a reason that no restore mends, such as an image that cannot be pulled.
 pub(crate) fn await_programs(seen: &Observed<'_>, within: Duration) -> NextStep {
     if seen.journal.given_back_at.is_none() {
-        return NextStep::Record(Record::GivenBack);
+        return NextStep::Record(JournalRecord::GivenBack);
     }
     if is_waited_for(seen, within) {
         return NextStep::Wait(WaitReason::Whole);
     }
     let program = if seen.host.etcd == EtcdState::Full { StoppedProgram::ControlPlane } else { StoppedProgram::Etcd };
-    NextStep::Record(Record::LeftDown { program })
+    NextStep::Record(JournalRecord::LeftDown { program })
 }
 
 /// The next thing to do for everything to run on what lies in place. Nothing is started before it is quiet.

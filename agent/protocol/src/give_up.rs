@@ -1,8 +1,8 @@
 //! Before IntendVerified: a node that is not Verified knows that no Commit can exist, so it may give up by itself, with
 //! or without the store. Pure.
 
-use lifeboat_crds::journal::Record;
-use lifeboat_crds::mark::{Reason, Verdict};
+use lifeboat_crds::journal::JournalRecord;
+use lifeboat_crds::mark::{Reason, RestoreVerdict};
 use lifeboat_crds::order::OrderedSafety;
 
 use crate::barrier;
@@ -14,9 +14,11 @@ use crate::observed::{FailedEffect, Observed, StoreView};
 /// The step, unless there is a decision to learn or a reason to leave.
 pub(crate) fn leave_or(seen: &Observed<'_>, step: fn(&Observed<'_>) -> NextStep) -> NextStep {
     match learn_decision::known_decision(seen) {
-        KnownDecision::Decided(Verdict::Rollback, from) => return learn_decision::learn(Verdict::Rollback, from),
+        KnownDecision::Decided(RestoreVerdict::Rollback, from) => {
+            return learn_decision::learn(RestoreVerdict::Rollback, from);
+        }
         // A Commit needs this node's own mark Verified, which it never wrote.
-        KnownDecision::Decided(Verdict::Commit, _) | KnownDecision::Contradicts => {
+        KnownDecision::Decided(RestoreVerdict::Commit, _) | KnownDecision::Contradicts => {
             return NextStep::Wait(WaitReason::Contradiction);
         }
         KnownDecision::Nothing => {}
@@ -25,7 +27,7 @@ pub(crate) fn leave_or(seen: &Observed<'_>, step: fn(&Observed<'_>) -> NextStep)
         return next;
     }
     match reason_to_leave(seen) {
-        Some(reason) => NextStep::Record(Record::Left { reason }),
+        Some(reason) => NextStep::Record(JournalRecord::Left { reason }),
         None => step(seen),
     }
 }

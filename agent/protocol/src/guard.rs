@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use lifeboat_crds::journal::{Journal, JournalError};
-use lifeboat_crds::mark::{Outcome, Verdict};
+use lifeboat_crds::mark::{Outcome, RestoreVerdict};
 use lifeboat_crds::order::EtcdClusterId;
 
 use crate::journal_summary::{JournalSummary, ProtocolPhase};
@@ -48,7 +48,7 @@ pub enum ObservedOrders<'a> {
 pub struct OrderSummary {
     pub old_cluster: EtcdClusterId,
     pub names_me_lost: bool,
-    pub decision: Option<Verdict>,
+    pub decision: Option<RestoreVerdict>,
     pub journal: LocalJournalState,
 }
 
@@ -135,9 +135,9 @@ fn reason_to_hold(order: OrderSummary, own_cluster: Option<EtcdClusterId>, begin
     let has_none = names_me_lost && own_cluster.is_none();
     match decision {
         // A lost master that was wiped joins the restored cluster; it must not begin one of its own.
-        Some(Verdict::Commit) if has_old_data || (has_none && begins_cluster) => Some(HoldReason::Sleeper),
+        Some(RestoreVerdict::Commit) if has_old_data || (has_none && begins_cluster) => Some(HoldReason::Sleeper),
         None if names_me_lost && (has_old_data || has_none) => Some(HoldReason::LostUndecided),
-        Some(Verdict::Commit | Verdict::Rollback) | None => None,
+        Some(RestoreVerdict::Commit | RestoreVerdict::Rollback) | None => None,
     }
 }
 

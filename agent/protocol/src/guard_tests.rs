@@ -1,4 +1,4 @@
-use lifeboat_crds::journal::{Entry, JOURNAL_FORMAT, Record};
+use lifeboat_crds::journal::{JOURNAL_FORMAT, JournalEntry, JournalRecord};
 use lifeboat_crds::mark::Reason;
 
 use super::*;
@@ -6,7 +6,7 @@ use super::*;
 const OLD: EtcdClusterId = EtcdClusterId(1);
 const NEW: EtcdClusterId = EtcdClusterId(2);
 
-fn order(names_me_lost: bool, decision: Option<Verdict>) -> OrderSummary {
+fn order(names_me_lost: bool, decision: Option<RestoreVerdict>) -> OrderSummary {
     OrderSummary { old_cluster: OLD, names_me_lost, decision, journal: LocalJournalState::None }
 }
 
@@ -25,16 +25,16 @@ fn guard(own_cluster: Option<EtcdClusterId>, orders: &[OrderSummary]) -> GuardVe
 #[test]
 fn a_node_is_a_sleeper_by_its_cluster_id_and_a_commit_never_by_a_missing_journal() {
     let sleeper = GuardVerdict::Hold(HoldReason::Sleeper);
-    let commit = Some(Verdict::Commit);
+    let commit = Some(RestoreVerdict::Commit);
     assert_eq!(guard(Some(OLD), &[order(false, commit)]), sleeper);
     assert_eq!(guard(Some(NEW), &[order(false, commit)]), GuardVerdict::Start, "it has the new data");
     assert_eq!(guard(Some(OLD), &[order(false, None)]), GuardVerdict::Start, "it will take part");
-    assert_eq!(guard(Some(OLD), &[order(false, Some(Verdict::Rollback))]), GuardVerdict::Start);
+    assert_eq!(guard(Some(OLD), &[order(false, Some(RestoreVerdict::Rollback))]), GuardVerdict::Start);
     assert_eq!(guard(Some(OLD), &[]), GuardVerdict::Start);
 }
 
-fn journal(records: &[Record]) -> Journal {
-    let entry = |(record, sequence): (&Record, u64)| Entry {
+fn journal(records: &[JournalRecord]) -> Journal {
+    let entry = |(record, sequence): (&JournalRecord, u64)| JournalEntry {
         format: JOURNAL_FORMAT,
         sequence,
         elapsed_millis: 0,
@@ -46,10 +46,12 @@ fn journal(records: &[Record]) -> Journal {
 #[test]
 fn only_a_node_that_may_hold_the_committed_data_is_left_to_its_executor() {
     let sleeper = GuardVerdict::Hold(HoldReason::Sleeper);
-    let at = |journal| guard(Some(OLD), &[OrderSummary { journal, ..order(false, Some(Verdict::Commit)) }]);
-    for phase in
-        [ProtocolPhase::InDoubt, ProtocolPhase::Obeying(Verdict::Commit), ProtocolPhase::Over(Outcome::Committed)]
-    {
+    let at = |journal| guard(Some(OLD), &[OrderSummary { journal, ..order(false, Some(RestoreVerdict::Commit)) }]);
+    for phase in [
+        ProtocolPhase::InDoubt,
+        ProtocolPhase::Obeying(RestoreVerdict::Commit),
+        ProtocolPhase::Over(Outcome::Committed),
+    ] {
         assert_eq!(at(LocalJournalState::At(phase)), GuardVerdict::Start, "{phase:?}: the executor knows better");
     }
     for phase in [
@@ -65,12 +67,12 @@ fn only_a_node_that_may_hold_the_committed_data_is_left_to_its_executor() {
     assert_eq!(at(damaged), sleeper, "what it promised is not known");
     let elsewhere = Ok(Journal::EndedElsewhere { restore_id: None, outcome: Outcome::Committed });
     assert_eq!(at(LocalJournalState::of(&elsewhere)), GuardVerdict::Start);
-    assert_eq!(at(LocalJournalState::of(&Ok(journal(&[Record::Staged])))), sleeper);
+    assert_eq!(at(LocalJournalState::of(&Ok(journal(&[JournalRecord::Staged])))), sleeper);
 }
 
 #[test]
 fn any_order_counts_not_only_the_newest() {
-    let orders = [order(false, Some(Verdict::Commit)), OrderSummary { old_cluster: NEW, ..order(false, None) }];
+    let orders = [order(false, Some(RestoreVerdict::Commit)), OrderSummary { old_cluster: NEW, ..order(false, None) }];
     assert_eq!(guard(Some(OLD), &orders), GuardVerdict::Hold(HoldReason::Sleeper));
 }
 
@@ -79,8 +81,8 @@ fn an_undecided_order_holds_whom_it_calls_lost_wiped_or_not() {
     let held = GuardVerdict::Hold(HoldReason::LostUndecided);
     assert_eq!(guard(Some(OLD), &[order(true, None)]), held);
     assert_eq!(guard(None, &[order(true, None)]), held);
-    assert_eq!(guard(None, &[order(true, Some(Verdict::Commit))]), GuardVerdict::Hold(HoldReason::Sleeper));
-    assert_eq!(guard(Some(OLD), &[order(true, Some(Verdict::Rollback))]), GuardVerdict::Start);
+    assert_eq!(guard(None, &[order(true, Some(RestoreVerdict::Commit))]), GuardVerdict::Hold(HoldReason::Sleeper));
+    assert_eq!(guard(Some(OLD), &[order(true, Some(RestoreVerdict::Rollback))]), GuardVerdict::Start);
     assert_eq!(guard(None, &[order(false, None)]), GuardVerdict::Start, "a node that is being built is none of ours");
 }
 
@@ -115,7 +117,7 @@ fn a_master_without_data_joins_its_peers_and_begins_no_cluster_beside_them() {
         GuardVerdict::Start,
         "kubeadm init makes the first master"
     );
-    let orders = [order(true, Some(Verdict::Commit))];
+    let orders = [order(true, Some(RestoreVerdict::Commit))];
     let answers = ObservedOrders::Answers(&orders);
     assert_eq!(
         decide_guard(&ObservedGuardState { orders: answers, ..joins }),
@@ -127,16 +129,19 @@ fn a_master_without_data_joins_its_peers_and_begins_no_cluster_beside_them() {
 
 #[test]
 fn a_node_that_stopped_starts_nothing_at_boot_until_it_is_done() {
-    let at = |records: &[Record]| {
+    let at = |records: &[JournalRecord]| {
         let Journal::Entries { entries, good: _ } = journal(records) else { unreachable!("it has entries") };
         may_boot(&JournalSummary::sum(&entries))
     };
     assert_eq!(at(&[]), BootVerdict::Clear);
-    assert_eq!(at(&[Record::Staged]), BootVerdict::Clear);
-    assert_eq!(at(&[Record::Staged, Record::IntendQuiesced]), BootVerdict::HoldAll);
-    assert_eq!(at(&[Record::IntendQuiesced, Record::IntendVerified]), BootVerdict::HoldAll);
-    let left = Record::Left { reason: Reason::Cancelled };
-    assert_eq!(at(&[Record::IntendQuiesced, left.clone()]), BootVerdict::HoldAll, "not put back yet");
-    assert_eq!(at(&[Record::Staged, left]), BootVerdict::Clear);
-    assert_eq!(at(&[Record::IntendQuiesced, Record::IntendVerified, Record::Released]), BootVerdict::Clear);
+    assert_eq!(at(&[JournalRecord::Staged]), BootVerdict::Clear);
+    assert_eq!(at(&[JournalRecord::Staged, JournalRecord::IntendQuiesced]), BootVerdict::HoldAll);
+    assert_eq!(at(&[JournalRecord::IntendQuiesced, JournalRecord::IntendVerified]), BootVerdict::HoldAll);
+    let left = JournalRecord::Left { reason: Reason::Cancelled };
+    assert_eq!(at(&[JournalRecord::IntendQuiesced, left.clone()]), BootVerdict::HoldAll, "not put back yet");
+    assert_eq!(at(&[JournalRecord::Staged, left]), BootVerdict::Clear);
+    assert_eq!(
+        at(&[JournalRecord::IntendQuiesced, JournalRecord::IntendVerified, JournalRecord::Released]),
+        BootVerdict::Clear
+    );
 }

@@ -1,8 +1,8 @@
 //! From IntendVerified until the decision is learnt: a Commit may exist, so this node neither goes back nor forward by
 //! itself. It keeps its new etcd running, for those who may have read Commit. Pure.
 
-use lifeboat_crds::journal::Record;
-use lifeboat_crds::mark::{Reason, Verdict};
+use lifeboat_crds::journal::JournalRecord;
+use lifeboat_crds::mark::{Reason, RestoreVerdict};
 
 use crate::barrier;
 use crate::fully_stopped;
@@ -58,7 +58,7 @@ fn may_be_done(next: &NextStep) -> bool {
 
 /// The decision that this node would write now. A journal that a human holds must not change under their hands, so a
 /// surrendered node writes none.
-fn wanted(seen: &Observed<'_>) -> Option<(Verdict, Reason)> {
+fn wanted(seen: &Observed<'_>) -> Option<(RestoreVerdict, Reason)> {
     let reading = learn_decision::undecided(seen)?;
     if seen.journal.surrendered {
         return None;
@@ -67,10 +67,10 @@ fn wanted(seen: &Observed<'_>) -> Option<(Verdict, Reason)> {
     // Commit saw all Verified, and that stays true whatever is wished later; only a lost master that is back with the
     // old data is worse than a judgement that cannot be made.
     if let Some(reason) = seen.journal.attempted.rollback {
-        return Some((Verdict::Rollback, reason));
+        return Some((RestoreVerdict::Rollback, reason));
     }
     if seen.journal.attempted.commit && !seen.lost_answers {
-        return Some((Verdict::Commit, Reason::AllVerified));
+        return Some((RestoreVerdict::Commit, Reason::AllVerified));
     }
     let all_verified = barrier::not_verified(reading.marks, seen.terms.members).is_empty();
     let reasons = [
@@ -81,17 +81,17 @@ fn wanted(seen: &Observed<'_>) -> Option<(Verdict, Reason)> {
         (give_up::is_late(seen) && !all_verified, Reason::DeadlineExceeded),
     ];
     match reasons.into_iter().find_map(|(holds, reason)| holds.then_some(reason)) {
-        Some(reason) => Some((Verdict::Rollback, reason)),
-        None => all_verified.then_some((Verdict::Commit, Reason::AllVerified)),
+        Some(reason) => Some((RestoreVerdict::Rollback, reason)),
+        None => all_verified.then_some((RestoreVerdict::Commit, Reason::AllVerified)),
     }
 }
 
 /// The attempt goes into the journal before the store hears of it: a write that errs may have landed.
-fn attempt(seen: &Observed<'_>, verdict: Verdict, reason: Reason) -> NextStep {
+fn attempt(seen: &Observed<'_>, verdict: RestoreVerdict, reason: Reason) -> NextStep {
     if seen.journal.attempted.of(verdict) {
         NextStep::Propose { verdict, reason }
     } else {
-        NextStep::Record(Record::Attempted { verdict, reason })
+        NextStep::Record(JournalRecord::Attempted { verdict, reason })
     }
 }
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use lifeboat_crds::journal::{DecisionSource, Entry, Inodes, Journal, Record, StoppedProgram};
-use lifeboat_crds::mark::{Outcome, Reason, ServedFacts, Verdict};
+use lifeboat_crds::journal::{DecisionSource, ExchangedInodes, Journal, JournalEntry, JournalRecord, StoppedProgram};
+use lifeboat_crds::mark::{Outcome, Reason, RestoreVerdict, ServedFacts};
 
 use crate::order_terms::OrderTerms;
 
@@ -21,7 +21,7 @@ pub struct JournalSummary {
     pub safety: Option<bool>,
     /// When services were about to be stopped, in elapsed time.
     pub quiesced_at: Option<Duration>,
-    pub inodes: Option<Inodes>,
+    pub inodes: Option<ExchangedInodes>,
     /// The new etcd was about to be started.
     pub serving: bool,
     pub served: Option<ServedFacts>,
@@ -31,7 +31,7 @@ pub struct JournalSummary {
     pub attempted: AttemptedVerdicts,
     /// This node gave up by itself.
     pub left: Option<Reason>,
-    pub learned: Option<(Verdict, DecisionSource)>,
+    pub learned: Option<(RestoreVerdict, DecisionSource)>,
     /// It is being carried out; nothing replaces it any more.
     pub obeys: bool,
     /// When the old data was in place and the kubelet had every manifest again, in elapsed time.
@@ -71,10 +71,10 @@ pub struct AttemptedVerdicts {
 }
 
 impl AttemptedVerdicts {
-    pub const fn of(self, verdict: Verdict) -> bool {
+    pub const fn of(self, verdict: RestoreVerdict) -> bool {
         match verdict {
-            Verdict::Commit => self.commit,
-            Verdict::Rollback => self.rollback.is_some(),
+            RestoreVerdict::Commit => self.commit,
+            RestoreVerdict::Rollback => self.rollback.is_some(),
         }
     }
 }
@@ -95,7 +95,7 @@ pub enum ProtocolPhase {
     InDoubt,
     /// Gave up by itself: puts the old data back.
     Leaving,
-    Obeying(Verdict),
+    Obeying(RestoreVerdict),
     Over(Outcome),
 }
 
@@ -110,15 +110,17 @@ impl From<&Journal> for JournalSummary {
 }
 
 impl JournalSummary {
-    pub fn replay(entries: &[Entry], terms: &OrderTerms) -> Result<Self, JournalSummaryError> {
+    pub fn replay(entries: &[JournalEntry], terms: &OrderTerms) -> Result<Self, JournalSummaryError> {
         match entries.first().map(|entry| &entry.record) {
-            Some(Record::Sealed { restore_id, order_digest })
+            Some(JournalRecord::Sealed { restore_id, order_digest })
                 if *restore_id == terms.restore_id && *order_digest == terms.order_digest => {}
-            Some(Record::Sealed { restore_id: _, order_digest: _ }) => return Err(JournalSummaryError::OtherOrder),
+            Some(JournalRecord::Sealed { restore_id: _, order_digest: _ }) => {
+                return Err(JournalSummaryError::OtherOrder);
+            }
             Some(_) | None => return Err(JournalSummaryError::NotSealed),
         }
-        let is_other = |record: &Record| match record {
-            Record::Ended { restore_id, outcome: _ } => *restore_id != terms.restore_id,
+        let is_other = |record: &JournalRecord| match record {
+            JournalRecord::Ended { restore_id, outcome: _ } => *restore_id != terms.restore_id,
             _ => false,
         };
         if entries.iter().any(|entry| is_other(&entry.record)) {
@@ -128,39 +130,41 @@ impl JournalSummary {
     }
 
     /// Sums up entries, whatever restore they are of.
-    pub fn sum(entries: &[Entry]) -> Self {
+    pub fn sum(entries: &[JournalEntry]) -> Self {
         entries.iter().fold(Self::default(), |ledger, entry| {
             ledger.with(&entry.record, Duration::from_millis(entry.elapsed_millis))
         })
     }
 
     #[must_use]
-    pub fn with(mut self, record: &Record, elapsed: Duration) -> Self {
+    pub fn with(mut self, record: &JournalRecord, elapsed: Duration) -> Self {
         self.elapsed = elapsed;
         match record {
             // Which restore and order this is was compared by `replay`.
-            Record::Sealed { restore_id: _, order_digest: _ } | Record::Waited => {}
-            Record::NoOldData => self.no_old_data = true,
-            Record::Staged => self.staged = true,
-            Record::Safety { taken } => self.safety = Some(*taken),
-            Record::IntendQuiesced => self.quiesced_at = Some(elapsed),
-            Record::IntendPrepared { inodes } => self.inodes = Some(*inodes),
-            Record::IntendServed => self.serving = true,
-            Record::Served { facts } => self.served = Some(*facts),
-            Record::IntendVerified => self.in_doubt = true,
-            Record::Attempted { verdict: Verdict::Commit, reason: _ } => self.attempted.commit = true,
-            Record::Attempted { verdict: Verdict::Rollback, reason } => self.attempted.rollback = Some(*reason),
-            Record::Left { reason } => self.left = Some(*reason),
-            Record::Learned { verdict, from } => self.learned = Some((*verdict, *from)),
-            Record::IntendObeyed => self.obeys = true,
-            Record::GivenBack => self.given_back_at = Some(elapsed),
-            Record::LeftDown { program } => self.left_down = Some(*program),
-            Record::Surrendered => self.surrendered = true,
-            Record::Resumed => self.surrendered = false,
-            Record::ReleaseGranted => self.release_granted = true,
-            Record::Released => self.released = true,
-            Record::Settled => self.settled = true,
-            Record::Ended { restore_id: _, outcome } => self.ended = Some(*outcome),
+            JournalRecord::Sealed { restore_id: _, order_digest: _ } | JournalRecord::Waited => {}
+            JournalRecord::NoOldData => self.no_old_data = true,
+            JournalRecord::Staged => self.staged = true,
+            JournalRecord::Safety { taken } => self.safety = Some(*taken),
+            JournalRecord::IntendQuiesced => self.quiesced_at = Some(elapsed),
+            JournalRecord::IntendPrepared { inodes } => self.inodes = Some(*inodes),
+            JournalRecord::IntendServed => self.serving = true,
+            JournalRecord::Served { facts } => self.served = Some(*facts),
+            JournalRecord::IntendVerified => self.in_doubt = true,
+            JournalRecord::Attempted { verdict: RestoreVerdict::Commit, reason: _ } => self.attempted.commit = true,
+            JournalRecord::Attempted { verdict: RestoreVerdict::Rollback, reason } => {
+                self.attempted.rollback = Some(*reason)
+            }
+            JournalRecord::Left { reason } => self.left = Some(*reason),
+            JournalRecord::Learned { verdict, from } => self.learned = Some((*verdict, *from)),
+            JournalRecord::IntendObeyed => self.obeys = true,
+            JournalRecord::GivenBack => self.given_back_at = Some(elapsed),
+            JournalRecord::LeftDown { program } => self.left_down = Some(*program),
+            JournalRecord::Surrendered => self.surrendered = true,
+            JournalRecord::Resumed => self.surrendered = false,
+            JournalRecord::ReleaseGranted => self.release_granted = true,
+            JournalRecord::Released => self.released = true,
+            JournalRecord::Settled => self.settled = true,
+            JournalRecord::Ended { restore_id: _, outcome } => self.ended = Some(*outcome),
         }
         self
     }

@@ -1,8 +1,8 @@
 //! Learning the decision: from the store, which counts, or from a human where the store does not say; and making sure
 //! that the store goes on saying it. Pure.
 
-use lifeboat_crds::journal::{DecisionSource, Record};
-use lifeboat_crds::mark::{Reason, Verdict};
+use lifeboat_crds::journal::{DecisionSource, JournalRecord};
+use lifeboat_crds::mark::{Reason, RestoreVerdict};
 
 use crate::barrier::{self, MarkedDecision};
 use crate::journal_summary::JournalSummary;
@@ -13,7 +13,7 @@ use crate::observed::{DecisionInStore, Observed, OrderInStore, StoreReading, Sto
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum KnownDecision {
     Nothing,
-    Decided(Verdict, DecisionSource),
+    Decided(RestoreVerdict, DecisionSource),
     Contradicts,
 }
 
@@ -48,7 +48,7 @@ fn by_hand(seen: &Observed<'_>) -> KnownDecision {
     let (surrendered, attempted_commit) = (seen.journal.surrendered, seen.journal.attempted.commit);
     match seen.wishes.hand.map(|word| word.0) {
         Some(ManualVerdictContent::Proven(verdict)) => KnownDecision::Decided(verdict, DecisionSource::Hand),
-        Some(ManualVerdictContent::Judged(Verdict::Rollback)) if surrendered && attempted_commit => {
+        Some(ManualVerdictContent::Judged(RestoreVerdict::Rollback)) if surrendered && attempted_commit => {
             KnownDecision::Contradicts
         }
         Some(ManualVerdictContent::Judged(verdict)) if surrendered => {
@@ -58,26 +58,26 @@ fn by_hand(seen: &Observed<'_>) -> KnownDecision {
     }
 }
 
-pub(crate) fn learn(verdict: Verdict, from: DecisionSource) -> NextStep {
-    NextStep::Record(Record::Learned { verdict, from })
+pub(crate) fn learn(verdict: RestoreVerdict, from: DecisionSource) -> NextStep {
+    NextStep::Record(JournalRecord::Learned { verdict, from })
 }
 
 /// Between learning a decision and carrying it out: until the store holds both the decision and this node's word that
 /// it learnt it. From then on the loss of either leaves the other, and nobody can have the opposite decided. Where the
 /// store is silent or takes no write, what was learnt is carried out as it is.
-pub(crate) fn confirm(seen: &Observed<'_>, verdict: Verdict) -> NextStep {
-    let StoreView::Answers(reading) = seen.store else { return NextStep::Record(Record::IntendObeyed) };
+pub(crate) fn confirm(seen: &Observed<'_>, verdict: RestoreVerdict) -> NextStep {
+    let StoreView::Answers(reading) = seen.store else { return NextStep::Record(JournalRecord::IntendObeyed) };
     let is_shown = barrier::own_marks(reading.marks, seen.terms.seat).learned == Some(verdict);
     match (reading.order, reading.decision) {
         // A human's word, or a decision that was lost before anybody carried it out: what lies in the store counts.
         (_, DecisionInStore::Made(other)) if other != verdict => learn(other, DecisionSource::Store),
-        _ if seen.refused => NextStep::Record(Record::IntendObeyed),
+        _ if seen.refused => NextStep::Record(JournalRecord::IntendObeyed),
         (OrderInStore::Sealed, DecisionInStore::Absent) => repeat(seen.journal, verdict),
         // Nobody can decide while the order is away or something else lies in the decision's place.
         (_, DecisionInStore::Made(_) | DecisionInStore::Forged) | (OrderInStore::Missing | OrderInStore::Other, _)
             if is_shown =>
         {
-            NextStep::Record(Record::IntendObeyed)
+            NextStep::Record(JournalRecord::IntendObeyed)
         }
         (_, DecisionInStore::Made(_) | DecisionInStore::Forged) | (OrderInStore::Missing | OrderInStore::Other, _) => {
             NextStep::Wait(WaitReason::Shown)
@@ -85,7 +85,7 @@ pub(crate) fn confirm(seen: &Observed<'_>, verdict: Verdict) -> NextStep {
     }
 }
 
-pub(crate) fn repeat(journal: &JournalSummary, verdict: Verdict) -> NextStep {
+pub(crate) fn repeat(journal: &JournalSummary, verdict: RestoreVerdict) -> NextStep {
     let reason = match (journal.learned, journal.left) {
         (Some((_, DecisionSource::Hand)), _) => Reason::ByHand,
         (Some((_, DecisionSource::Store)), _) => Reason::DecidedBefore,
@@ -115,8 +115,8 @@ pub(crate) fn hand_over(seen: &Observed<'_>) -> Option<NextStep> {
         Some(ManualVerdictContent::Proven(_) | ManualVerdictContent::Judged(_)) | None => false,
     };
     match (seen.journal.surrendered, resume, seen.wishes.surrender) {
-        (true, true, _) => Some(NextStep::Record(Record::Resumed)),
-        (false, false, true) => Some(NextStep::Record(Record::Surrendered)),
+        (true, true, _) => Some(NextStep::Record(JournalRecord::Resumed)),
+        (false, false, true) => Some(NextStep::Record(JournalRecord::Surrendered)),
         (true, false, _) | (false, true, _) | (false, false, false) => None,
     }
 }

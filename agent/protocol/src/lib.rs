@@ -35,7 +35,7 @@ mod without_data;
 
 use std::time::Duration;
 
-use lifeboat_crds::mark::Verdict;
+use lifeboat_crds::mark::RestoreVerdict;
 
 use crate::next_step::DataSide;
 
@@ -80,10 +80,12 @@ pub fn is_time_due(seen: &Observed<'_>) -> bool {
         | ProtocolPhase::Exchanging
         | ProtocolPhase::Serving
         | ProtocolPhase::InDoubt => !give_up::is_late(seen),
-        ProtocolPhase::Leaving | ProtocolPhase::Obeying(Verdict::Rollback) => {
+        ProtocolPhase::Leaving | ProtocolPhase::Obeying(RestoreVerdict::Rollback) => {
             fully_running::is_waited_for(seen, roll_back::OLD_RUNS_WITHIN)
         }
-        ProtocolPhase::Obeying(Verdict::Commit) => fully_running::is_waited_for(seen, release::RESTORED_RUNS_WITHIN),
+        ProtocolPhase::Obeying(RestoreVerdict::Commit) => {
+            fully_running::is_waited_for(seen, release::RESTORED_RUNS_WITHIN)
+        }
         ProtocolPhase::Over(_) => false,
     };
     runs && seen.elapsed.saturating_sub(seen.journal.elapsed) >= KEEP_TIME_EVERY
@@ -101,8 +103,8 @@ fn step(seen: &Observed<'_>) -> NextStep {
         ProtocolPhase::Obeying(verdict) if seen.journal.in_doubt && !seen.journal.obeys => {
             in_doubt::next_safety_step(seen).unwrap_or_else(|| learn_decision::confirm(seen, verdict))
         }
-        ProtocolPhase::Leaving | ProtocolPhase::Obeying(Verdict::Rollback) => roll_back::put_back(seen),
-        ProtocolPhase::Obeying(Verdict::Commit) => release::release(seen),
+        ProtocolPhase::Leaving | ProtocolPhase::Obeying(RestoreVerdict::Rollback) => roll_back::put_back(seen),
+        ProtocolPhase::Obeying(RestoreVerdict::Commit) => release::release(seen),
         ProtocolPhase::Over(outcome) => after_end::finish(seen, outcome),
     }
 }

@@ -7,7 +7,7 @@
 //! somebody else who still holds older copies. A judgement by two humans at once is one judgement, for the journals
 //! stand still.
 
-use lifeboat_crds::mark::{Outcome, Verdict};
+use lifeboat_crds::mark::{Outcome, RestoreVerdict};
 
 use crate::journal_summary::JournalSummary;
 use crate::member_index::{MemberIndex, MemberSet};
@@ -23,21 +23,21 @@ pub struct ManualVerdict(pub(crate) ManualVerdictContent);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum ManualVerdictContent {
     /// This was decided, and here is the proof.
-    Proven(Verdict),
+    Proven(RestoreVerdict),
     /// Nothing else can have been decided, as all the journals say together.
-    Judged(Verdict),
+    Judged(RestoreVerdict),
     /// Either may have been decided: go on with the store.
     Resume,
 }
 
 impl ManualVerdict {
     /// The word of an authentic `decision.json`, copied from another node or from the bucket.
-    pub const fn decision(verdict: Verdict) -> Self {
+    pub const fn decision(verdict: RestoreVerdict) -> Self {
         Self(ManualVerdictContent::Proven(verdict))
     }
 
     /// What to obey; `None` to go on with the store.
-    pub const fn verdict(self) -> Option<Verdict> {
+    pub const fn verdict(self) -> Option<RestoreVerdict> {
         match self.0 {
             ManualVerdictContent::Proven(verdict) | ManualVerdictContent::Judged(verdict) => Some(verdict),
             ManualVerdictContent::Resume => None,
@@ -60,10 +60,14 @@ pub enum JournalJudgement {
 /// Judges the journals of all members, by seat; `None` for one that is not at hand.
 pub fn judge_journals(journals: &[Option<JournalSummary>]) -> JournalJudgement {
     let proves = |verdict| journals.iter().flatten().any(|journal| proven(journal) == Some(verdict));
-    match (proves(Verdict::Commit), proves(Verdict::Rollback)) {
+    match (proves(RestoreVerdict::Commit), proves(RestoreVerdict::Rollback)) {
         (true, true) => return JournalJudgement::Contradiction,
-        (true, false) => return JournalJudgement::Tell(ManualVerdict(ManualVerdictContent::Proven(Verdict::Commit))),
-        (false, true) => return JournalJudgement::Tell(ManualVerdict(ManualVerdictContent::Proven(Verdict::Rollback))),
+        (true, false) => {
+            return JournalJudgement::Tell(ManualVerdict(ManualVerdictContent::Proven(RestoreVerdict::Commit)));
+        }
+        (false, true) => {
+            return JournalJudgement::Tell(ManualVerdict(ManualVerdictContent::Proven(RestoreVerdict::Rollback)));
+        }
         (false, false) => {}
     }
     let missing = seats(journals, |journal| journal.is_none());
@@ -75,17 +79,19 @@ pub fn judge_journals(journals: &[Option<JournalSummary>]) -> JournalJudgement {
         return JournalJudgement::NotSurrendered(moving);
     }
     let attempted = |verdict| journals.iter().flatten().any(|journal| journal.attempted.of(verdict));
-    JournalJudgement::Tell(ManualVerdict(match (attempted(Verdict::Commit), attempted(Verdict::Rollback)) {
-        (false, _) => ManualVerdictContent::Judged(Verdict::Rollback),
-        (true, false) => ManualVerdictContent::Judged(Verdict::Commit),
-        (true, true) => ManualVerdictContent::Resume,
-    }))
+    JournalJudgement::Tell(ManualVerdict(
+        match (attempted(RestoreVerdict::Commit), attempted(RestoreVerdict::Rollback)) {
+            (false, _) => ManualVerdictContent::Judged(RestoreVerdict::Rollback),
+            (true, false) => ManualVerdictContent::Judged(RestoreVerdict::Commit),
+            (true, true) => ManualVerdictContent::Resume,
+        },
+    ))
 }
 
-fn proven(journal: &JournalSummary) -> Option<Verdict> {
+fn proven(journal: &JournalSummary) -> Option<RestoreVerdict> {
     let learned = journal.learned.map(|(verdict, _)| verdict);
     // It was never Verified, so nobody can ever have seen all Verified.
-    let left = journal.left.map(|_| Verdict::Rollback);
+    let left = journal.left.map(|_| RestoreVerdict::Rollback);
     journal.ended.map(Outcome::verdict).or(learned).or(left)
 }
 

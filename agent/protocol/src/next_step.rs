@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use lifeboat_crds::journal::Record;
-use lifeboat_crds::mark::{Claim, Outcome, Reason, Verdict};
+use lifeboat_crds::journal::JournalRecord;
+use lifeboat_crds::mark::{CompletedStep, Outcome, Reason, RestoreVerdict};
 
 use crate::member_index::MemberSet;
 
@@ -19,18 +19,18 @@ pub struct StepDecision {
     pub next: NextStep,
     /// The mark that this node should show. Written where the store does not have it; where it does, its counter is
     /// renewed every 10 s.
-    pub mark: Option<Claim>,
+    pub mark: Option<CompletedStep>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum NextStep {
     /// Append to the journal, with fsync.
-    Record(Record),
+    Record(JournalRecord),
     /// Do this on the host. Doing it twice does no harm.
     Carry(Effect),
     /// Create `decision.json`, only where none is. Whatever the answer, only reading back counts.
     Propose {
-        verdict: Verdict,
+        verdict: RestoreVerdict,
         reason: Reason,
     },
     /// Look again when something changed, at the latest in a second.

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use lifeboat_crds::journal::Inodes;
-use lifeboat_crds::mark::{Claim, Outcome, ServedFacts, Verdict};
+use lifeboat_crds::journal::ExchangedInodes;
+use lifeboat_crds::mark::{CompletedStep, Outcome, RestoreVerdict, ServedFacts};
 use lifeboat_crds::order::EtcdClusterId;
 
 use crate::journal_summary::JournalSummary;
@@ -58,7 +58,7 @@ pub struct HostState {
     pub placed_cluster: Option<EtcdClusterId>,
     pub staging: StagingState,
     /// Inodes of the directories to exchange; `None` until both are there.
-    pub inodes: Option<Inodes>,
+    pub inodes: Option<ExchangedInodes>,
     pub safety_taken: bool,
     /// What etcd, alone, answers of itself; `None` while it does not.
     pub served: Option<ServedFacts>,
@@ -162,7 +162,7 @@ pub enum OrderInStore {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum DecisionInStore {
     Absent,
-    Made(Verdict),
+    Made(RestoreVerdict),
     /// Something lies there that no member wrote. Nobody can decide until it is taken away.
     Forged,
 }
@@ -175,23 +175,23 @@ pub struct MemberMarks {
     pub prepared: bool,
     pub served: Option<ServedFacts>,
     pub verified: bool,
-    pub learned: Option<Verdict>,
+    pub learned: Option<RestoreVerdict>,
     pub left: bool,
     pub ended: Option<Outcome>,
 }
 
 impl MemberMarks {
     /// Takes a mark in. `freshness` is asked of the one by which a member shows that it lives.
-    pub fn take_in(&mut self, claim: Claim, freshness: impl FnOnce() -> MarkFreshness) {
+    pub fn take_in(&mut self, claim: CompletedStep, freshness: impl FnOnce() -> MarkFreshness) {
         match claim {
-            Claim::Staged => self.staged = Some(freshness()),
-            Claim::Safety { taken: _ } => self.safety = true,
-            Claim::Prepared => self.prepared = true,
-            Claim::Served { facts } => self.served = Some(facts),
-            Claim::Verified => self.verified = true,
-            Claim::Learned { verdict } => self.learned = Some(verdict),
-            Claim::Left { reason: _ } => self.left = true,
-            Claim::Ended { outcome } => self.ended = Some(outcome),
+            CompletedStep::Staged => self.staged = Some(freshness()),
+            CompletedStep::Safety { taken: _ } => self.safety = true,
+            CompletedStep::Prepared => self.prepared = true,
+            CompletedStep::Served { facts } => self.served = Some(facts),
+            CompletedStep::Verified => self.verified = true,
+            CompletedStep::Learned { verdict } => self.learned = Some(verdict),
+            CompletedStep::Left { reason: _ } => self.left = true,
+            CompletedStep::Ended { outcome } => self.ended = Some(outcome),
         }
     }
 }

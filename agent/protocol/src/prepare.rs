@@ -1,6 +1,6 @@
 //! Step 4, Prepare: the new data takes the old one's place; and the barrier before any of it is started. Pure.
 
-use lifeboat_crds::journal::Record;
+use lifeboat_crds::journal::JournalRecord;
 
 use crate::barrier;
 use crate::fully_stopped;
@@ -16,7 +16,7 @@ pub(crate) fn exchange(seen: &Observed<'_>) -> NextStep {
     let Some(reading) = learn_decision::undecided(seen) else { return wait_for_store(seen) };
     let missing = barrier::not_prepared(reading.marks, seen.terms.members);
     if missing.is_empty() {
-        NextStep::Record(Record::IntendServed)
+        NextStep::Record(JournalRecord::IntendServed)
     } else {
         NextStep::Wait(WaitReason::Prepared(missing))
     }

@@ -1,6 +1,6 @@
 //! Step 3, Quiesce: from here on the API is away. Pure.
 
-use lifeboat_crds::journal::Record;
+use lifeboat_crds::journal::JournalRecord;
 
 use crate::fully_stopped;
 use crate::next_step::{NextStep, WaitReason};
@@ -12,7 +12,7 @@ pub(crate) fn stop(seen: &Observed<'_>) -> NextStep {
         return next;
     }
     match seen.host.inodes {
-        Some(inodes) => NextStep::Record(Record::IntendPrepared { inodes }),
+        Some(inodes) => NextStep::Record(JournalRecord::IntendPrepared { inodes }),
         // Old or new data vanished under the locks.
         None => NextStep::Wait(WaitReason::Contradiction),
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lifeboat_crds::journal::Record;
+use lifeboat_crds::journal::JournalRecord;
 use lifeboat_crds::mark::Outcome;
 
 use crate::fully_running;
@@ -31,7 +31,7 @@ pub(crate) fn release(seen: &Observed<'_>) -> NextStep {
         return hold(seen);
     }
     if fully_running::is_whole(host) || journal.left_down.is_some() {
-        return NextStep::Record(Record::Released);
+        return NextStep::Record(JournalRecord::Released);
     }
     match host.etcd {
         // A kubelet that is slow has all it needs: taken away again, it would begin anew.
@@ -44,7 +44,7 @@ pub(crate) fn release(seen: &Observed<'_>) -> NextStep {
 /// The user restores volumes now: etcd answers here, no API server runs.
 fn hold(seen: &Observed<'_>) -> NextStep {
     if seen.wishes.release {
-        return NextStep::Record(Record::ReleaseGranted);
+        return NextStep::Record(JournalRecord::ReleaseGranted);
     }
     match seen.host.etcd {
         EtcdState::Alone => {
@@ -59,10 +59,17 @@ fn hold(seen: &Observed<'_>) -> NextStep {
 fn complete(seen: &Observed<'_>) -> NextStep {
     if !seen.journal.settled {
         let restarts = seen.terms.restart_kubelet && !seen.host.kubelet_restarted;
-        return if restarts { NextStep::Carry(Effect::RestartKubelet) } else { NextStep::Record(Record::Settled) };
+        return if restarts {
+            NextStep::Carry(Effect::RestartKubelet)
+        } else {
+            NextStep::Record(JournalRecord::Settled)
+        };
     }
     if fully_running::is_whole(&seen.host) || seen.journal.left_down.is_some() {
-        NextStep::Record(Record::Ended { restore_id: seen.terms.restore_id.clone(), outcome: Outcome::Committed })
+        NextStep::Record(JournalRecord::Ended {
+            restore_id: seen.terms.restore_id.clone(),
+            outcome: Outcome::Committed,
+        })
     } else if seen.host.held {
         fully_running::start_everything(&seen.host)
     } else {

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use lifeboat_crds::journal::Record;
+use lifeboat_crds::journal::JournalRecord;
 use lifeboat_crds::mark::Outcome;
 
 use crate::fully_running;
@@ -29,9 +29,10 @@ pub(crate) fn put_back(seen: &Observed<'_>) -> NextStep {
     }
     match host.staging {
         StagingState::Partial | StagingState::Proven => NextStep::Carry(Effect::DiscardStaging),
-        StagingState::Absent => {
-            NextStep::Record(Record::Ended { restore_id: seen.terms.restore_id.clone(), outcome: Outcome::RolledBack })
-        }
+        StagingState::Absent => NextStep::Record(JournalRecord::Ended {
+            restore_id: seen.terms.restore_id.clone(),
+            outcome: Outcome::RolledBack,
+        }),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Steps 5 and 6, Serve and Verify: the new etcd runs alone, and all members compare what they hold. Pure.
 
-use lifeboat_crds::journal::Record;
+use lifeboat_crds::journal::JournalRecord;
 use lifeboat_crds::mark::{Reason, ServedFacts};
 
 use crate::barrier;
@@ -17,10 +17,10 @@ pub(crate) fn serve(seen: &Observed<'_>) -> NextStep {
     }
     let Some(facts) = seen.host.served else { return NextStep::Wait(WaitReason::Etcd) };
     if !is_restored(seen.terms, facts) || seen.journal.served.is_some_and(|before| before != facts) {
-        return NextStep::Record(Record::Left { reason: Reason::MembersDiffer });
+        return NextStep::Record(JournalRecord::Left { reason: Reason::MembersDiffer });
     }
     if seen.journal.served.is_none() {
-        return NextStep::Record(Record::Served { facts });
+        return NextStep::Record(JournalRecord::Served { facts });
     }
     compare(seen, facts)
 }
@@ -28,13 +28,13 @@ pub(crate) fn serve(seen: &Observed<'_>) -> NextStep {
 fn compare(seen: &Observed<'_>, facts: ServedFacts) -> NextStep {
     let Some(reading) = learn_decision::undecided(seen) else { return wait_for_store(seen) };
     if !barrier::all_equal(reading.marks, facts) {
-        return NextStep::Record(Record::Left { reason: Reason::MembersDiffer });
+        return NextStep::Record(JournalRecord::Left { reason: Reason::MembersDiffer });
     }
     let missing = barrier::not_served(reading.marks, seen.terms.members);
     if !missing.is_empty() {
         return NextStep::Wait(WaitReason::Served(missing));
     }
-    if seen.host.tidy { NextStep::Record(Record::IntendVerified) } else { NextStep::Carry(Effect::Tidy) }
+    if seen.host.tidy { NextStep::Record(JournalRecord::IntendVerified) } else { NextStep::Carry(Effect::Tidy) }
 }
 
 /// A new cluster whose revisions lie above everything ever served. `bumpTo` itself lies above it, and is the revision

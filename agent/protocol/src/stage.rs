@@ -1,7 +1,7 @@
 //! Steps 1 and 2, while the old etcd still serves: the new data onto this disk, the safety backup, and the barrier
 //! before anything is stopped. Pure.
 
-use lifeboat_crds::journal::Record;
+use lifeboat_crds::journal::JournalRecord;
 use lifeboat_crds::order::OrderedSafety;
 
 use crate::barrier;
@@ -12,7 +12,7 @@ use crate::observed::{DecisionInStore, Observed, StagingState, StoreView};
 pub(crate) fn stage(seen: &Observed<'_>) -> NextStep {
     match seen.host.staging {
         StagingState::Absent | StagingState::Partial => NextStep::Carry(Effect::Stage),
-        StagingState::Proven => NextStep::Record(Record::Staged),
+        StagingState::Proven => NextStep::Record(JournalRecord::Staged),
     }
 }
 
@@ -31,16 +31,18 @@ pub(crate) fn gather(seen: &Observed<'_>) -> NextStep {
         (Some(wanted), None) => take_safety(seen, wanted),
         (Some(_), Some(_)) | (None, _) if !barrier::is_safe(reading.marks) => NextStep::Wait(WaitReason::Safety),
         (Some(_), Some(_)) | (None, _) if !seen.host.manifests_saved => NextStep::Carry(Effect::SaveManifests),
-        (Some(_), Some(_)) | (None, _) => NextStep::Record(Record::IntendQuiesced),
+        (Some(_), Some(_)) | (None, _) => NextStep::Record(JournalRecord::IntendQuiesced),
     }
 }
 
 fn take_safety(seen: &Observed<'_>, wanted: OrderedSafety) -> NextStep {
     let failed = seen.failure.is_some_and(|failure| failure.effect == Effect::TakeSafetyBackup);
     match (wanted, seen.host.safety_taken) {
-        (OrderedSafety::Required | OrderedSafety::BestEffort, true) => NextStep::Record(Record::Safety { taken: true }),
-        (OrderedSafety::Skipped, _) => NextStep::Record(Record::Safety { taken: false }),
-        (OrderedSafety::BestEffort, false) if failed => NextStep::Record(Record::Safety { taken: false }),
+        (OrderedSafety::Required | OrderedSafety::BestEffort, true) => {
+            NextStep::Record(JournalRecord::Safety { taken: true })
+        }
+        (OrderedSafety::Skipped, _) => NextStep::Record(JournalRecord::Safety { taken: false }),
+        (OrderedSafety::BestEffort, false) if failed => NextStep::Record(JournalRecord::Safety { taken: false }),
         (OrderedSafety::Required | OrderedSafety::BestEffort, false) => NextStep::Carry(Effect::TakeSafetyBackup),
     }
 }

@@ -6,7 +6,7 @@
 //! stands in nobody's way.
 
 use lifeboat_crds::NodeName;
-use lifeboat_crds::mark::Verdict;
+use lifeboat_crds::mark::RestoreVerdict;
 use lifeboat_crds::order::{ActiveSlot, EtcdClusterId, Order, OrderDigest, RestoreId};
 
 use crate::member_index::MOST_MEMBERS;
@@ -87,7 +87,7 @@ pub struct StoredProgress<'a> {
     pub begun: &'a [NodeName],
     /// Nodes with an authentic mark Ended.
     pub ended: &'a [NodeName],
-    pub decision: Option<Verdict>,
+    pub decision: Option<RestoreVerdict>,
 }
 
 pub fn slot_state(number: u64, proof: SlotProof<'_>, progress: StoredProgress<'_>) -> SlotState {
@@ -113,7 +113,7 @@ pub fn slot_is_over(order: &Order, progress: StoredProgress<'_>) -> bool {
 /// A member that had not begun when the others rolled back never will: it seals nothing that is decided.
 fn all_done(order: &Order, progress: StoredProgress<'_>, gone: &[NodeName]) -> bool {
     let StoredProgress { begun, ended, decision } = progress;
-    let rolled_back = decision == Some(Verdict::Rollback);
+    let rolled_back = decision == Some(RestoreVerdict::Rollback);
     let is_done =
         |node: &NodeName| ended.contains(node) || (rolled_back && !begun.contains(node)) || gone.contains(node);
     order.members.iter().all(|member| is_done(&member.node_name))

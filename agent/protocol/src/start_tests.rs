@@ -71,9 +71,11 @@ fn a_node_that_took_part_before_never_takes_part_again_though_its_disk_is_new() 
     );
     let other = Some(EtcdClusterId(9));
     assert_eq!(seal(|seen| seen.placed_cluster = other, &order()), ignored(SealRefusal::OtherCluster));
-    for decision in
-        [DecisionInStore::Made(Verdict::Commit), DecisionInStore::Made(Verdict::Rollback), DecisionInStore::Forged]
-    {
+    for decision in [
+        DecisionInStore::Made(RestoreVerdict::Commit),
+        DecisionInStore::Made(RestoreVerdict::Rollback),
+        DecisionInStore::Forged,
+    ] {
         assert_eq!(seal(|seen| seen.decision = decision, &order()), ignored(SealRefusal::Decided));
     }
     let (known, sight) = ([id("a")], SealFixture::of(order()));
@@ -165,7 +167,7 @@ fn an_order_of_an_earlier_approval_is_not_revived() {
     assert!(StartRefusal::StaleOrder.to_string().contains("raise spec.attempt"));
 }
 
-fn progress<'a>(begun: &'a [NodeName], ended: &'a [NodeName], decision: Option<Verdict>) -> StoredProgress<'a> {
+fn progress<'a>(begun: &'a [NodeName], ended: &'a [NodeName], decision: Option<RestoreVerdict>) -> StoredProgress<'a> {
     StoredProgress { begun, ended, decision }
 }
 
@@ -190,17 +192,17 @@ fn a_slot_counts_if_it_and_its_order_are_authentic_and_one() {
 #[test]
 fn a_member_that_had_not_begun_when_the_others_rolled_back_keeps_no_slot_open() {
     let all: [NodeName; 2] = ["m0".into(), "m1".into()];
-    let (order, rollback) = (order(), Some(Verdict::Rollback));
+    let (order, rollback) = (order(), Some(RestoreVerdict::Rollback));
     assert!(slot_is_over(&order, progress(&all[..1], &all[..1], rollback)));
     assert!(!slot_is_over(&order, progress(&all, &all[..1], rollback)), "m1 has begun");
     assert!(!slot_is_over(&order, progress(&all[..1], &all[..1], None)));
-    assert!(!slot_is_over(&order, progress(&all[..1], &all[..1], Some(Verdict::Commit))));
+    assert!(!slot_is_over(&order, progress(&all[..1], &all[..1], Some(RestoreVerdict::Commit))));
 }
 
 #[test]
 fn a_member_that_is_gone_for_good_keeps_no_later_restore_away() {
     let all: [NodeName; 2] = ["m0".into(), "m1".into()];
-    let (order, commit) = (order(), Some(Verdict::Commit));
+    let (order, commit) = (order(), Some(RestoreVerdict::Commit));
     let without = |progress, gone: &[NodeName]| slot_without(&order, progress, gone);
     assert_eq!(without(progress(&all, &all[..1], commit), &[]), SlotState::Active);
     assert_eq!(without(progress(&all, &all[..1], commit), &all[1..]), SlotState::Over);

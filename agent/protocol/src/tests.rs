@@ -1,7 +1,7 @@
 use std::time::Duration;
 
-use lifeboat_crds::journal::{DecisionSource, Record, StoppedProgram};
-use lifeboat_crds::mark::{Claim, Outcome, Reason, ServedFacts, Verdict};
+use lifeboat_crds::journal::{DecisionSource, JournalRecord, StoppedProgram};
+use lifeboat_crds::mark::{CompletedStep, Outcome, Reason, RestoreVerdict, ServedFacts};
 use lifeboat_crds::order::{EtcdClusterId, OrderedSafety, RestoreId};
 
 use super::*;
@@ -42,7 +42,7 @@ const RUNNING: HostState = HostState {
     placed: PlacedTrees { member: PlacedTree::Old, wal: None },
     placed_cluster: Some(EtcdClusterId(1)),
     staging: StagingState::Proven,
-    inodes: Some(lifeboat_crds::journal::Inodes { old_member: 1, new_member: 2, wal: None }),
+    inodes: Some(lifeboat_crds::journal::ExchangedInodes { old_member: 1, new_member: 2, wal: None }),
     safety_taken: true,
     served: None,
     tidy: false,
@@ -73,25 +73,25 @@ const VERIFIED: MemberMarks = MemberMarks {
     ended: None,
 };
 
-const COMMIT: NextStep = NextStep::Propose { verdict: Verdict::Commit, reason: Reason::AllVerified };
+const COMMIT: NextStep = NextStep::Propose { verdict: RestoreVerdict::Commit, reason: Reason::AllVerified };
 
 fn obeying() -> JournalSummary {
     in_doubt()
-        .with(&Record::Learned { verdict: Verdict::Commit, from: DecisionSource::Store }, Duration::ZERO)
-        .with(&Record::IntendObeyed, Duration::ZERO)
+        .with(&JournalRecord::Learned { verdict: RestoreVerdict::Commit, from: DecisionSource::Store }, Duration::ZERO)
+        .with(&JournalRecord::IntendObeyed, Duration::ZERO)
 }
 
-fn journal(records: &[Record]) -> JournalSummary {
+fn journal(records: &[JournalRecord]) -> JournalSummary {
     records.iter().fold(JournalSummary::default(), |ledger, record| ledger.with(record, Duration::ZERO))
 }
 
 fn in_doubt() -> JournalSummary {
     journal(&[
-        Record::Staged,
-        Record::IntendQuiesced,
-        Record::IntendServed,
-        Record::Served { facts: FACTS },
-        Record::IntendVerified,
+        JournalRecord::Staged,
+        JournalRecord::IntendQuiesced,
+        JournalRecord::IntendServed,
+        JournalRecord::Served { facts: FACTS },
+        JournalRecord::IntendVerified,
     ])
 }
 
@@ -166,10 +166,10 @@ fn silent(journal: JournalSummary, host: HostState) -> NextStep {
 fn a_stale_member_keeps_everybody_from_stopping() {
     let fresh = MemberMarks { staged: Some(MarkFreshness::Fresh), safety: true, ..MemberMarks::default() };
     let stale = MemberMarks { staged: Some(MarkFreshness::Stale), ..MemberMarks::default() };
-    let staged = journal(&[Record::Staged, Record::Safety { taken: true }]);
+    let staged = journal(&[JournalRecord::Staged, JournalRecord::Safety { taken: true }]);
     let missing = [MemberIndex(1)].into_iter().collect();
     assert_eq!(next_step(staged, RUNNING, reading(&[fresh, stale])), NextStep::Wait(WaitReason::Staged(missing)));
-    assert_eq!(next_step(staged, RUNNING, reading(&[fresh, fresh])), NextStep::Record(Record::IntendQuiesced));
+    assert_eq!(next_step(staged, RUNNING, reading(&[fresh, fresh])), NextStep::Record(JournalRecord::IntendQuiesced));
     assert_eq!(silent(staged, RUNNING), NextStep::Wait(WaitReason::Store));
 }
 
@@ -179,15 +179,16 @@ fn a_safety_backup_that_is_required_must_succeed_and_one_of_best_effort_may_fail
     let host = HostState { safety_taken: false, ..RUNNING };
     let marks = [fresh, fresh];
     let failure = Some(FailedEffect { effect: Effect::TakeSafetyBackup, permanent: true });
-    let seen = ObservedFixture { failure, ..ObservedFixture::new(journal(&[Record::Staged]), host, reading(&marks)) };
-    assert_eq!(seen.next(), NextStep::Record(Record::Left { reason: Reason::StepFailed }));
+    let seen =
+        ObservedFixture { failure, ..ObservedFixture::new(journal(&[JournalRecord::Staged]), host, reading(&marks)) };
+    assert_eq!(seen.next(), NextStep::Record(JournalRecord::Left { reason: Reason::StepFailed }));
     let terms = OrderTerms { safety: Some(OrderedSafety::BestEffort), ..terms() };
-    assert_eq!(ObservedFixture { terms, ..seen }.next(), NextStep::Record(Record::Safety { taken: false }));
+    assert_eq!(ObservedFixture { terms, ..seen }.next(), NextStep::Record(JournalRecord::Safety { taken: false }));
 }
 
 #[test]
 fn the_api_server_stops_before_etcd_and_the_hold_comes_first() {
-    let stopping = journal(&[Record::Staged, Record::IntendQuiesced]);
+    let stopping = journal(&[JournalRecord::Staged, JournalRecord::IntendQuiesced]);
     let mut host = RUNNING;
     let mut order = Vec::new();
     while let NextStep::Carry(effect) = silent(stopping, host) {
@@ -205,11 +206,15 @@ fn the_api_server_stops_before_etcd_and_the_hold_comes_first() {
 
 #[test]
 fn before_intend_verified_a_deadline_without_the_store_means_leaving_and_after_it_means_waiting() {
-    let serving =
-        journal(&[Record::Staged, Record::IntendQuiesced, Record::IntendServed, Record::Served { facts: FACTS }]);
+    let serving = journal(&[
+        JournalRecord::Staged,
+        JournalRecord::IntendQuiesced,
+        JournalRecord::IntendServed,
+        JournalRecord::Served { facts: FACTS },
+    ]);
     let late = Duration::from_secs(901);
     let seen = ObservedFixture { elapsed: late, ..ObservedFixture::new(serving, ALONE, StoreView::Silent) };
-    assert_eq!(seen.next(), NextStep::Record(Record::Left { reason: Reason::DeadlineExceeded }));
+    assert_eq!(seen.next(), NextStep::Record(JournalRecord::Left { reason: Reason::DeadlineExceeded }));
     let seen = ObservedFixture { elapsed: late, ..ObservedFixture::new(in_doubt(), ALONE, StoreView::Silent) };
     assert_eq!(seen.next(), NextStep::Wait(WaitReason::Doubt));
 }
@@ -221,7 +226,7 @@ fn a_commit_is_attempted_in_the_journal_before_it_is_written_and_only_with_all_v
     let waits = ObservedFixture::new(in_doubt(), ALONE, reading(&one));
     assert_eq!(waits.next(), NextStep::Wait(WaitReason::Verified([MemberIndex(1)].into_iter().collect())));
     let all = [VERIFIED, VERIFIED];
-    let attempt = Record::Attempted { verdict: Verdict::Commit, reason: Reason::AllVerified };
+    let attempt = JournalRecord::Attempted { verdict: RestoreVerdict::Commit, reason: Reason::AllVerified };
     assert_eq!(next_step(in_doubt(), ALONE, reading(&all)), NextStep::Record(attempt.clone()));
     let attempted = in_doubt().with(&attempt, Duration::ZERO);
     assert_eq!(next_step(attempted, ALONE, reading(&all)), COMMIT);
@@ -232,7 +237,10 @@ fn a_commit_is_attempted_in_the_journal_before_it_is_written_and_only_with_all_v
     let answers = ObservedFixture { lost_answers: true, ..ObservedFixture::new(in_doubt(), ALONE, reading(&all)) };
     assert_eq!(
         answers.next(),
-        NextStep::Record(Record::Attempted { verdict: Verdict::Rollback, reason: Reason::LostMemberAnswers })
+        NextStep::Record(JournalRecord::Attempted {
+            verdict: RestoreVerdict::Rollback,
+            reason: Reason::LostMemberAnswers
+        })
     );
 }
 
@@ -252,55 +260,58 @@ fn nothing_is_decided_while_the_order_is_missing_or_the_decision_forged() {
 #[test]
 fn what_the_store_says_counts_before_what_a_human_says() {
     let all = [VERIFIED, VERIFIED];
-    let made =
-        StoreReading { order: OrderInStore::Sealed, decision: DecisionInStore::Made(Verdict::Commit), marks: &all };
+    let made = StoreReading {
+        order: OrderInStore::Sealed,
+        decision: DecisionInStore::Made(RestoreVerdict::Commit),
+        marks: &all,
+    };
     let wishes = AdministratorRequests {
-        hand: Some(ManualVerdict::decision(Verdict::Rollback)),
+        hand: Some(ManualVerdict::decision(RestoreVerdict::Rollback)),
         ..AdministratorRequests::default()
     };
     let seen = ObservedFixture { wishes, ..ObservedFixture::new(in_doubt(), ALONE, StoreView::Answers(made)) };
     assert_eq!(
         seen.next(),
-        NextStep::Record(Record::Learned { verdict: Verdict::Commit, from: DecisionSource::Store })
+        NextStep::Record(JournalRecord::Learned { verdict: RestoreVerdict::Commit, from: DecisionSource::Store })
     );
     let seen = ObservedFixture { wishes, ..ObservedFixture::new(in_doubt(), ALONE, StoreView::Silent) };
     assert_eq!(
         seen.next(),
-        NextStep::Record(Record::Learned { verdict: Verdict::Rollback, from: DecisionSource::Hand })
+        NextStep::Record(JournalRecord::Learned { verdict: RestoreVerdict::Rollback, from: DecisionSource::Hand })
     );
 }
 
 #[test]
 fn a_surrendered_node_attempts_nothing() {
     let all = [VERIFIED, VERIFIED];
-    let surrendered = in_doubt().with(&Record::Surrendered, Duration::ZERO);
+    let surrendered = in_doubt().with(&JournalRecord::Surrendered, Duration::ZERO);
     assert_eq!(next_step(surrendered, ALONE, reading(&all)), NextStep::Wait(WaitReason::Hand));
     let wishes = AdministratorRequests {
         hand: Some(ManualVerdict(ManualVerdictContent::Resume)),
         ..AdministratorRequests::default()
     };
     let seen = ObservedFixture { wishes, ..ObservedFixture::new(surrendered, ALONE, reading(&all)) };
-    assert_eq!(seen.next(), NextStep::Record(Record::Resumed));
+    assert_eq!(seen.next(), NextStep::Record(JournalRecord::Resumed));
 }
 
 #[test]
 fn a_node_that_left_never_marks_verified_and_owes_the_rollback() {
-    let left = journal(&[Record::Staged, Record::Left { reason: Reason::Cancelled }]);
+    let left = journal(&[JournalRecord::Staged, JournalRecord::Left { reason: Reason::Cancelled }]);
     let decision = ObservedFixture::new(left, RUNNING, reading(&[MemberMarks::default(); 2])).decide();
-    assert_eq!(decision.mark, Some(Claim::Left { reason: Reason::Cancelled }));
+    assert_eq!(decision.mark, Some(CompletedStep::Left { reason: Reason::Cancelled }));
     assert_eq!(decision.next, NextStep::Carry(Effect::DiscardStaging));
     let host = HostState { staging: StagingState::Absent, ..RUNNING };
     let outcome = Outcome::RolledBack;
-    let ended = left.with(&Record::Ended { restore_id: terms().restore_id, outcome }, Duration::ZERO);
-    let rollback = NextStep::Propose { verdict: Verdict::Rollback, reason: Reason::Cancelled };
+    let ended = left.with(&JournalRecord::Ended { restore_id: terms().restore_id, outcome }, Duration::ZERO);
+    let rollback = NextStep::Propose { verdict: RestoreVerdict::Rollback, reason: Reason::Cancelled };
     assert_eq!(next_step(ended, host, reading(&[MemberMarks::default(); 2])), rollback);
 }
 
 #[test]
 fn a_node_that_ended_rests_only_when_the_store_says_so() {
-    let left = journal(&[Record::Staged, Record::Left { reason: Reason::Cancelled }]);
+    let left = journal(&[JournalRecord::Staged, JournalRecord::Left { reason: Reason::Cancelled }]);
     let outcome = Outcome::RolledBack;
-    let ended = left.with(&Record::Ended { restore_id: terms().restore_id, outcome }, Duration::ZERO);
+    let ended = left.with(&JournalRecord::Ended { restore_id: terms().restore_id, outcome }, Duration::ZERO);
     let host = HostState { staging: StagingState::Absent, ..RUNNING };
     let next = |decision, own: MemberMarks| {
         let marks = [own, MemberMarks::default()];
@@ -311,54 +322,55 @@ fn a_node_that_ended_rests_only_when_the_store_says_so() {
         )
     };
     assert_eq!(silent(ended, host), NextStep::Wait(WaitReason::Owes));
-    let made = DecisionInStore::Made(Verdict::Rollback);
+    let made = DecisionInStore::Made(RestoreVerdict::Rollback);
     let shown = MemberMarks { ended: Some(outcome), left: true, ..MemberMarks::default() };
     assert_eq!(next(made, MemberMarks::default()), NextStep::Wait(WaitReason::Owes));
     assert_eq!(next(made, MemberMarks { left: false, ..shown }), NextStep::Wait(WaitReason::Owes));
     assert_eq!(next(made, shown), NextStep::Rest(outcome));
     assert!(matches!(
         next(DecisionInStore::Absent, shown),
-        NextStep::Propose { verdict: Verdict::Rollback, reason: _ }
+        NextStep::Propose { verdict: RestoreVerdict::Rollback, reason: _ }
     ));
     assert_eq!(next(DecisionInStore::Forged, shown), NextStep::Wait(WaitReason::ForgedDecision));
-    assert_eq!(next(DecisionInStore::Made(Verdict::Commit), shown), NextStep::Wait(WaitReason::Contradiction));
+    assert_eq!(next(DecisionInStore::Made(RestoreVerdict::Commit), shown), NextStep::Wait(WaitReason::Contradiction));
     let refused = ObservedFixture { refused: true, ..ObservedFixture::new(ended, host, reading(&[])) };
     assert_eq!(refused.next(), NextStep::Wait(WaitReason::Owes));
 }
 
 #[test]
 fn a_decision_is_carried_out_when_the_store_holds_it_and_this_nodes_word() {
-    let learned = Record::Learned { verdict: Verdict::Commit, from: DecisionSource::Store };
+    let learned = JournalRecord::Learned { verdict: RestoreVerdict::Commit, from: DecisionSource::Store };
     let knows = in_doubt().with(&learned, Duration::ZERO);
-    let next = |order, decision, own: Option<Verdict>| {
+    let next = |order, decision, own: Option<RestoreVerdict>| {
         let marks = [MemberMarks { learned: own, ..VERIFIED }, VERIFIED];
         next_step(knows, ALONE, StoreView::Answers(StoreReading { order, decision, marks: &marks }))
     };
-    let (made, own) = (DecisionInStore::Made(Verdict::Commit), Some(Verdict::Commit));
-    let obeys = NextStep::Record(Record::IntendObeyed);
+    let (made, own) = (DecisionInStore::Made(RestoreVerdict::Commit), Some(RestoreVerdict::Commit));
+    let obeys = NextStep::Record(JournalRecord::IntendObeyed);
     assert_eq!(next(OrderInStore::Sealed, made, None), NextStep::Wait(WaitReason::Shown));
     assert_eq!(next(OrderInStore::Sealed, made, own), obeys);
-    let again = NextStep::Propose { verdict: Verdict::Commit, reason: Reason::DecidedBefore };
+    let again = NextStep::Propose { verdict: RestoreVerdict::Commit, reason: Reason::DecidedBefore };
     assert_eq!(next(OrderInStore::Sealed, DecisionInStore::Absent, own), again, "somebody deleted it");
     assert_eq!(next(OrderInStore::Sealed, DecisionInStore::Forged, None), NextStep::Wait(WaitReason::Shown));
     assert_eq!(next(OrderInStore::Sealed, DecisionInStore::Forged, own), obeys, "the others learn it from the mark");
     assert_eq!(next(OrderInStore::Missing, DecisionInStore::Absent, own), obeys);
-    let other = NextStep::Record(Record::Learned { verdict: Verdict::Rollback, from: DecisionSource::Store });
-    assert_eq!(next(OrderInStore::Sealed, DecisionInStore::Made(Verdict::Rollback), own), other);
+    let other =
+        NextStep::Record(JournalRecord::Learned { verdict: RestoreVerdict::Rollback, from: DecisionSource::Store });
+    assert_eq!(next(OrderInStore::Sealed, DecisionInStore::Made(RestoreVerdict::Rollback), own), other);
     // Without the store, what was learnt is what counts.
     assert_eq!(silent(knows, ALONE), obeys);
     let refused =
         ObservedFixture { refused: true, ..ObservedFixture::new(knows, ALONE, reading(&[VERIFIED, VERIFIED])) };
     assert_eq!(refused.next(), obeys);
-    let obeying = knows.with(&Record::IntendObeyed, Duration::ZERO);
+    let obeying = knows.with(&JournalRecord::IntendObeyed, Duration::ZERO);
     assert_eq!(silent(obeying, ALONE), NextStep::Carry(Effect::StartAll));
     let mark = ObservedFixture::new(knows, ALONE, reading(&[VERIFIED, VERIFIED])).decide().mark;
-    assert_eq!(mark, Some(Claim::Learned { verdict: Verdict::Commit }));
+    assert_eq!(mark, Some(CompletedStep::Learned { verdict: RestoreVerdict::Commit }));
 }
 
 #[test]
 fn a_decision_that_the_store_lost_is_learnt_from_whoever_shows_it() {
-    let learned = MemberMarks { learned: Some(Verdict::Commit), ..VERIFIED };
+    let learned = MemberMarks { learned: Some(RestoreVerdict::Commit), ..VERIFIED };
     let ended = MemberMarks { ended: Some(Outcome::Committed), ..VERIFIED };
     for decision in [DecisionInStore::Absent, DecisionInStore::Forged] {
         for other in [learned, ended] {
@@ -366,43 +378,55 @@ fn a_decision_that_the_store_lost_is_learnt_from_whoever_shows_it() {
             let store = StoreView::Answers(StoreReading { order: OrderInStore::Sealed, decision, marks: &marks });
             let cancelled = AdministratorRequests { cancel: true, ..AdministratorRequests::default() };
             let seen = ObservedFixture { wishes: cancelled, ..ObservedFixture::new(in_doubt(), ALONE, store) };
-            let next = NextStep::Record(Record::Learned { verdict: Verdict::Commit, from: DecisionSource::Store });
+            let next = NextStep::Record(JournalRecord::Learned {
+                verdict: RestoreVerdict::Commit,
+                from: DecisionSource::Store,
+            });
             assert_eq!(seen.next(), next, "{decision:?}");
         }
     }
     // One that ended was certain; one that had only learnt it may have learnt another since.
     let marks = [learned, MemberMarks { ended: Some(Outcome::RolledBack), ..VERIFIED }];
-    let next = NextStep::Record(Record::Learned { verdict: Verdict::Rollback, from: DecisionSource::Store });
+    let next =
+        NextStep::Record(JournalRecord::Learned { verdict: RestoreVerdict::Rollback, from: DecisionSource::Store });
     assert_eq!(next_step(in_doubt(), ALONE, reading(&marks)), next);
     let marks = [ended, MemberMarks { ended: Some(Outcome::RolledBack), ..VERIFIED }];
     assert_eq!(next_step(in_doubt(), ALONE, reading(&marks)), NextStep::Wait(WaitReason::Contradiction));
     // A decision that landed after another one was carried out and lost.
     let marks = [VERIFIED, MemberMarks { ended: Some(Outcome::RolledBack), ..VERIFIED }];
-    let made = DecisionInStore::Made(Verdict::Commit);
+    let made = DecisionInStore::Made(RestoreVerdict::Commit);
     let store = StoreView::Answers(StoreReading { order: OrderInStore::Sealed, decision: made, marks: &marks });
     assert_eq!(next_step(in_doubt(), ALONE, store), NextStep::Wait(WaitReason::Contradiction));
 }
 
 #[test]
 fn a_restore_ends_only_where_everything_runs_and_nothing_is_held() {
-    let left = journal(&[Record::Staged, Record::IntendQuiesced, Record::Left { reason: Reason::Cancelled }]);
+    let left = journal(&[
+        JournalRecord::Staged,
+        JournalRecord::IntendQuiesced,
+        JournalRecord::Left { reason: Reason::Cancelled },
+    ]);
     let whole = HostState { staging: StagingState::Absent, ..RUNNING };
     let next = |host| silent(left, host);
-    assert!(matches!(next(whole), NextStep::Record(Record::Ended { .. })));
+    assert!(matches!(next(whole), NextStep::Record(JournalRecord::Ended { .. })));
     let start = NextStep::Carry(Effect::StartAll);
     let away = HostState { given_back: false, ..whole };
     assert_eq!(next(HostState { held: true, ..away }), start, "the manifests are away, the pods still drain");
     assert_eq!(next(HostState { control_plane: ControlPlane::Some, ..away }), start, "not all of them are back");
     let new = HostState { control_plane: ControlPlane::All, etcd: EtcdState::Full, held: false, ..ALONE };
     let next = |host| silent(obeying(), host);
-    assert_eq!(next(new), NextStep::Record(Record::Released));
+    assert_eq!(next(new), NextStep::Record(JournalRecord::Released));
     assert_eq!(next(HostState { held: true, ..new }), start);
     assert_eq!(next(HostState { control_plane: ControlPlane::Some, ..new }), start);
 }
 
 #[test]
 fn a_rollback_ends_though_the_old_data_cannot_run_and_says_so() {
-    let left = journal(&[Record::Staged, Record::IntendQuiesced, Record::Left { reason: Reason::Cancelled }]);
+    let left = journal(&[
+        JournalRecord::Staged,
+        JournalRecord::IntendQuiesced,
+        JournalRecord::Left { reason: Reason::Cancelled },
+    ]);
     let crashes = HostState {
         staging: StagingState::Absent,
         etcd: EtcdState::Stopped,
@@ -413,19 +437,22 @@ fn a_rollback_ends_though_the_old_data_cannot_run_and_says_so() {
         let elapsed = Duration::from_secs(seconds);
         ObservedFixture { elapsed, ..ObservedFixture::new(ledger, host, StoreView::Silent) }
     };
-    assert_eq!(at(left, crashes, 5).next(), NextStep::Record(Record::GivenBack));
-    let back = left.with(&Record::GivenBack, Duration::from_secs(5));
+    assert_eq!(at(left, crashes, 5).next(), NextStep::Record(JournalRecord::GivenBack));
+    let back = left.with(&JournalRecord::GivenBack, Duration::from_secs(5));
     assert_eq!(at(back, crashes, 125).next(), NextStep::Wait(WaitReason::Whole));
     assert!(at(back, crashes, 125).is_time_due(), "an executor that dies again and again comes to the end too");
     assert!(matches!(at(back, RUNNING, 9).next(), NextStep::Carry(Effect::DiscardStaging)), "it runs");
-    assert_eq!(at(back, crashes, 126).next(), NextStep::Record(Record::LeftDown { program: StoppedProgram::Etcd }));
+    assert_eq!(
+        at(back, crashes, 126).next(),
+        NextStep::Record(JournalRecord::LeftDown { program: StoppedProgram::Etcd })
+    );
     let serves = HostState { etcd: EtcdState::Full, ..crashes };
     assert_eq!(
         at(back, serves, 126).next(),
-        NextStep::Record(Record::LeftDown { program: StoppedProgram::ControlPlane })
+        NextStep::Record(JournalRecord::LeftDown { program: StoppedProgram::ControlPlane })
     );
-    let down = back.with(&Record::LeftDown { program: StoppedProgram::Etcd }, Duration::from_secs(126));
-    assert!(matches!(at(down, crashes, 127).next(), NextStep::Record(Record::Ended { .. })));
+    let down = back.with(&JournalRecord::LeftDown { program: StoppedProgram::Etcd }, Duration::from_secs(126));
+    assert!(matches!(at(down, crashes, 127).next(), NextStep::Record(JournalRecord::Ended { .. })));
 }
 
 #[test]
@@ -435,26 +462,36 @@ fn a_committed_restore_ends_though_a_program_cannot_run() {
         let elapsed = Duration::from_secs(seconds);
         ObservedFixture { elapsed, ..ObservedFixture::new(ledger, host, StoreView::Silent) }.next()
     };
-    assert_eq!(at(obeying(), crashes, 5), NextStep::Record(Record::GivenBack));
-    let back = obeying().with(&Record::GivenBack, Duration::from_secs(5));
+    assert_eq!(at(obeying(), crashes, 5), NextStep::Record(JournalRecord::GivenBack));
+    let back = obeying().with(&JournalRecord::GivenBack, Duration::from_secs(5));
     assert_eq!(at(back, crashes, 905), NextStep::Wait(WaitReason::Whole));
     let stopped = HostState { etcd: EtcdState::Stopped, ..crashes };
     assert_eq!(at(back, stopped, 9_000), NextStep::Wait(WaitReason::Whole), "no restored etcd is given up");
-    assert_eq!(at(back, crashes, 906), NextStep::Record(Record::LeftDown { program: StoppedProgram::ControlPlane }));
-    let down = [Record::LeftDown { program: StoppedProgram::ControlPlane }, Record::Released, Record::Settled];
+    assert_eq!(
+        at(back, crashes, 906),
+        NextStep::Record(JournalRecord::LeftDown { program: StoppedProgram::ControlPlane })
+    );
+    let down = [
+        JournalRecord::LeftDown { program: StoppedProgram::ControlPlane },
+        JournalRecord::Released,
+        JournalRecord::Settled,
+    ];
     let down = down.iter().fold(back, |ledger, record| ledger.with(record, Duration::from_secs(906)));
-    assert!(matches!(at(down, crashes, 907), NextStep::Record(Record::Ended { outcome: Outcome::Committed, .. })));
+    assert!(matches!(
+        at(down, crashes, 907),
+        NextStep::Record(JournalRecord::Ended { outcome: Outcome::Committed, .. })
+    ));
 }
 
 #[test]
 fn a_master_without_old_data_puts_nothing_back_and_starts_nothing() {
     let inodes = RUNNING.inodes.unwrap();
     let left = journal(&[
-        Record::NoOldData,
-        Record::Staged,
-        Record::IntendQuiesced,
-        Record::IntendPrepared { inodes },
-        Record::Left { reason: Reason::Cancelled },
+        JournalRecord::NoOldData,
+        JournalRecord::Staged,
+        JournalRecord::IntendQuiesced,
+        JournalRecord::IntendPrepared { inodes },
+        JournalRecord::Left { reason: Reason::Cancelled },
     ]);
     // An emptied master began a cluster of its own, so there is even data of some cluster.
     let quiet = HostState {
@@ -471,13 +508,13 @@ fn a_master_without_old_data_puts_nothing_back_and_starts_nothing() {
     assert_eq!(next(quiet), NextStep::Carry(Effect::DiscardStaging));
     assert!(matches!(
         next(HostState { staging: StagingState::Absent, ..quiet }),
-        NextStep::Record(Record::Ended { .. })
+        NextStep::Record(JournalRecord::Ended { .. })
     ));
 }
 
 #[test]
 fn who_attempted_a_commit_is_not_talked_out_of_it() {
-    let attempted = Record::Attempted { verdict: Verdict::Commit, reason: Reason::AllVerified };
+    let attempted = JournalRecord::Attempted { verdict: RestoreVerdict::Commit, reason: Reason::AllVerified };
     let all = [VERIFIED, VERIFIED];
     let wishes = AdministratorRequests { cancel: true, ..AdministratorRequests::default() };
     let cancelled = ObservedFixture {
@@ -485,14 +522,18 @@ fn who_attempted_a_commit_is_not_talked_out_of_it() {
         ..ObservedFixture::new(in_doubt().with(&attempted, Duration::ZERO), ALONE, reading(&all))
     };
     assert_eq!(cancelled.next(), COMMIT, "both attempts in one journal could never be judged");
-    let rollback = Record::Attempted { verdict: Verdict::Rollback, reason: Reason::LostMemberAnswers };
+    let rollback = JournalRecord::Attempted { verdict: RestoreVerdict::Rollback, reason: Reason::LostMemberAnswers };
     let woken = ObservedFixture { lost_answers: true, wishes: AdministratorRequests::default(), ..cancelled };
     assert_eq!(woken.next(), NextStep::Record(rollback));
 }
 
 #[test]
 fn nothing_is_started_beside_a_stray() {
-    let left = journal(&[Record::Staged, Record::IntendQuiesced, Record::Left { reason: Reason::Cancelled }]);
+    let left = journal(&[
+        JournalRecord::Staged,
+        JournalRecord::IntendQuiesced,
+        JournalRecord::Left { reason: Reason::Cancelled },
+    ]);
     let stray = HostState { strangers: true, locks: DatabaseLocks::default(), ..ALONE };
     let stopped = HostState { etcd: EtcdState::Stopped, served: None, ..stray };
     let full = HostState { etcd: EtcdState::Full, control_plane: ControlPlane::All, held: false, ..stray };
@@ -523,13 +564,13 @@ fn in_doubt_local_safety_goes_before_any_decision() {
     // An etcd that cannot be started does not keep the decision away, and is tried again.
     let failure = Some(FailedEffect { effect: start, permanent: false });
     let seen = ObservedFixture { failure, ..ObservedFixture::new(in_doubt(), stopped, reading(&all)) };
-    assert!(matches!(seen.next(), NextStep::Record(Record::Attempted { verdict: Verdict::Commit, .. })));
+    assert!(matches!(seen.next(), NextStep::Record(JournalRecord::Attempted { verdict: RestoreVerdict::Commit, .. })));
     assert_eq!(ObservedFixture { refused: true, ..seen }.next(), NextStep::Carry(start));
 }
 
 #[test]
 fn a_store_that_takes_no_decision_is_doubt_and_is_said() {
-    let attempted = Record::Attempted { verdict: Verdict::Commit, reason: Reason::AllVerified };
+    let attempted = JournalRecord::Attempted { verdict: RestoreVerdict::Commit, reason: Reason::AllVerified };
     let all = [VERIFIED, VERIFIED];
     let seen = ObservedFixture {
         refused: true,
@@ -544,7 +585,7 @@ fn a_store_that_takes_no_decision_is_doubt_and_is_said() {
 
 #[test]
 fn time_that_passed_is_journaled_before_it_can_be_lost() {
-    let staged = journal(&[Record::Staged]);
+    let staged = journal(&[JournalRecord::Staged]);
     let at = |seconds| {
         let seen = ObservedFixture {
             elapsed: Duration::from_secs(seconds),
@@ -554,7 +595,7 @@ fn time_that_passed_is_journaled_before_it_can_be_lost() {
     };
     assert_eq!(at(9), (false, NextStep::Wait(WaitReason::Store)));
     assert_eq!(at(10), (true, NextStep::Wait(WaitReason::Store)), "and what is due is done all the same");
-    assert_eq!(at(3601), (false, NextStep::Record(Record::Left { reason: Reason::DeadlineExceeded })));
+    assert_eq!(at(3601), (false, NextStep::Record(JournalRecord::Left { reason: Reason::DeadlineExceeded })));
     // An executor that dies every 11 s comes to its deadline all the same.
     let mut ledger = staged;
     for _ in 0..400 {
@@ -562,13 +603,13 @@ fn time_that_passed_is_journaled_before_it_can_be_lost() {
         let seen = ObservedFixture { elapsed, ..ObservedFixture::new(ledger, RUNNING, StoreView::Silent) };
         match seen.next() {
             NextStep::Record(record) if ledger.left.is_none() => ledger = ledger.with(&record, elapsed),
-            NextStep::Wait(_) if seen.is_time_due() => ledger = ledger.with(&Record::Waited, elapsed),
+            NextStep::Wait(_) if seen.is_time_due() => ledger = ledger.with(&JournalRecord::Waited, elapsed),
             _ => break,
         }
     }
     assert_eq!(ledger.left, Some(Reason::DeadlineExceeded));
     // What is decided has no deadline, and its journal need not grow.
-    let rolled = journal(&[Record::Staged, Record::Left { reason: Reason::Cancelled }]);
+    let rolled = journal(&[JournalRecord::Staged, JournalRecord::Left { reason: Reason::Cancelled }]);
     let seen = ObservedFixture {
         elapsed: Duration::from_secs(99),
         ..ObservedFixture::new(rolled, RUNNING, StoreView::Silent)
@@ -579,8 +620,9 @@ fn time_that_passed_is_journaled_before_it_can_be_lost() {
 #[test]
 fn a_disk_that_is_not_what_the_journal_says_is_not_touched() {
     let inodes = RUNNING.inodes.unwrap();
-    let exchanging = journal(&[Record::Staged, Record::IntendQuiesced, Record::IntendPrepared { inodes }]);
-    let doubt = in_doubt().with(&Record::IntendPrepared { inodes }, Duration::ZERO);
+    let exchanging =
+        journal(&[JournalRecord::Staged, JournalRecord::IntendQuiesced, JournalRecord::IntendPrepared { inodes }]);
+    let doubt = in_doubt().with(&JournalRecord::IntendPrepared { inodes }, Duration::ZERO);
     let moved = PlacedTrees { member: PlacedTree::Unknown, wal: None };
     let quiet = HostState {
         etcd: EtcdState::Stopped,
@@ -602,19 +644,19 @@ fn a_disk_that_is_not_what_the_journal_says_is_not_touched() {
 
 #[test]
 fn a_journal_of_another_order_is_none_of_this_restore() {
-    use lifeboat_crds::journal::{Entry, JOURNAL_FORMAT};
-    let entry = |record| Entry { format: JOURNAL_FORMAT, sequence: 0, elapsed_millis: 5, record };
+    use lifeboat_crds::journal::{JOURNAL_FORMAT, JournalEntry};
+    let entry = |record| JournalEntry { format: JOURNAL_FORMAT, sequence: 0, elapsed_millis: 5, record };
     let (restore_id, order_digest) = (terms().restore_id, terms().order_digest);
-    let sealed = Record::Sealed { restore_id: restore_id.clone(), order_digest: order_digest.clone() };
-    let ended = |restore_id| entry(Record::Ended { restore_id, outcome: Outcome::Committed });
-    let own = [entry(sealed.clone()), entry(Record::Staged), ended(restore_id.clone())];
+    let sealed = JournalRecord::Sealed { restore_id: restore_id.clone(), order_digest: order_digest.clone() };
+    let ended = |restore_id| entry(JournalRecord::Ended { restore_id, outcome: Outcome::Committed });
+    let own = [entry(sealed.clone()), entry(JournalRecord::Staged), ended(restore_id.clone())];
     assert!(JournalSummary::replay(&own, &terms()).unwrap().staged);
-    let replay = |entries: &[Entry]| JournalSummary::replay(entries, &terms()).unwrap_err();
+    let replay = |entries: &[JournalEntry]| JournalSummary::replay(entries, &terms()).unwrap_err();
     assert_eq!(replay(&[]), journal_summary::JournalSummaryError::NotSealed, "an empty journal is not one that stages");
     assert_eq!(replay(&own[1..]), journal_summary::JournalSummaryError::NotSealed);
-    let other = Record::Sealed { restore_id, order_digest: "1".repeat(64).parse().unwrap() };
+    let other = JournalRecord::Sealed { restore_id, order_digest: "1".repeat(64).parse().unwrap() };
     assert_eq!(replay(&[entry(other)]), journal_summary::JournalSummaryError::OtherOrder);
-    let elsewhere = Record::Sealed { restore_id: RestoreId::new("ns", "b", 1, "ab"), order_digest };
+    let elsewhere = JournalRecord::Sealed { restore_id: RestoreId::new("ns", "b", 1, "ab"), order_digest };
     assert_eq!(replay(&[entry(elsewhere)]), journal_summary::JournalSummaryError::OtherOrder);
     let other_end = ended(RestoreId::new("ns", "b", 1, "ab"));
     assert_eq!(replay(&[entry(sealed), other_end]), journal_summary::JournalSummaryError::OtherOrder);
@@ -631,7 +673,7 @@ fn no_seat_is_beyond_a_set() {
 fn api_servers_that_list_all_etcds_get_no_undecided_data_from_elsewhere() {
     let stopped =
         HostState { etcd: EtcdState::Stopped, locks: DatabaseLocks { old: true, new: true }, served: None, ..ALONE };
-    let serving = journal(&[Record::Staged, Record::IntendQuiesced, Record::IntendServed]);
+    let serving = journal(&[JournalRecord::Staged, JournalRecord::IntendQuiesced, JournalRecord::IntendServed]);
     let next = next_step(serving, stopped, reading(&[MemberMarks::default(); 2]));
     assert_eq!(next, NextStep::Carry(Effect::StartAlone { clients: next_step::EtcdClients::Loopback }));
     // After a reboot nothing is started before the store says that nothing is decided.
@@ -640,14 +682,14 @@ fn api_servers_that_list_all_etcds_get_no_undecided_data_from_elsewhere() {
 
 #[test]
 fn a_human_may_conclude_only_from_journals_that_stand_still() {
-    let surrendered = |records: &[Record]| {
+    let surrendered = |records: &[JournalRecord]| {
         let ledger = records.iter().fold(in_doubt(), |ledger, record| ledger.with(record, Duration::ZERO));
-        Some(ledger.with(&Record::Surrendered, Duration::ZERO))
+        Some(ledger.with(&JournalRecord::Surrendered, Duration::ZERO))
     };
-    let (commit, rollback) = (Verdict::Commit, Verdict::Rollback);
+    let (commit, rollback) = (RestoreVerdict::Commit, RestoreVerdict::Rollback);
     let (none, committed) =
-        (surrendered(&[]), surrendered(&[Record::Attempted { verdict: commit, reason: Reason::AllVerified }]));
-    let rolled = surrendered(&[Record::Attempted { verdict: rollback, reason: Reason::Cancelled }]);
+        (surrendered(&[]), surrendered(&[JournalRecord::Attempted { verdict: commit, reason: Reason::AllVerified }]));
+    let rolled = surrendered(&[JournalRecord::Attempted { verdict: rollback, reason: Reason::Cancelled }]);
     let tell = |said| JournalJudgement::Tell(ManualVerdict(said));
     assert_eq!(judge_journals(&[none, none]), tell(ManualVerdictContent::Judged(rollback)));
     assert_eq!(judge_journals(&[none, committed]), tell(ManualVerdictContent::Judged(commit)));
@@ -662,10 +704,10 @@ fn a_human_may_conclude_only_from_journals_that_stand_still() {
         judge_journals(&[Some(in_doubt()), none]),
         JournalJudgement::NotSurrendered([MemberIndex(0)].into_iter().collect())
     );
-    let left = Some(journal(&[Record::Staged, Record::Left { reason: Reason::Cancelled }]));
+    let left = Some(journal(&[JournalRecord::Staged, JournalRecord::Left { reason: Reason::Cancelled }]));
     assert_eq!(judge_journals(&[left, None]), tell(ManualVerdictContent::Proven(rollback)), "it was never Verified");
     let knows =
-        Some(in_doubt().with(&Record::Learned { verdict: commit, from: DecisionSource::Store }, Duration::ZERO));
+        Some(in_doubt().with(&JournalRecord::Learned { verdict: commit, from: DecisionSource::Store }, Duration::ZERO));
     assert_eq!(judge_journals(&[None, knows]), tell(ManualVerdictContent::Proven(commit)));
     assert_eq!(judge_journals(&[left, knows]), JournalJudgement::Contradiction, "not whichever comes first");
     assert_eq!(judge_journals(&[knows, left]), JournalJudgement::Contradiction);
@@ -673,14 +715,14 @@ fn a_human_may_conclude_only_from_journals_that_stand_still() {
 
 #[test]
 fn a_judgement_counts_only_for_a_journal_that_was_judged() {
-    let attempted = Record::Attempted { verdict: Verdict::Commit, reason: Reason::AllVerified };
-    let (moving, still) = (in_doubt(), in_doubt().with(&Record::Surrendered, Duration::ZERO));
+    let attempted = JournalRecord::Attempted { verdict: RestoreVerdict::Commit, reason: Reason::AllVerified };
+    let (moving, still) = (in_doubt(), in_doubt().with(&JournalRecord::Surrendered, Duration::ZERO));
     let next = |ledger, said| {
         let wishes = AdministratorRequests { hand: Some(ManualVerdict(said)), ..AdministratorRequests::default() };
         ObservedFixture { wishes, ..ObservedFixture::new(ledger, ALONE, StoreView::Silent) }.next()
     };
-    let learned = |verdict| NextStep::Record(Record::Learned { verdict, from: DecisionSource::Hand });
-    let (commit, rollback) = (Verdict::Commit, Verdict::Rollback);
+    let learned = |verdict| NextStep::Record(JournalRecord::Learned { verdict, from: DecisionSource::Hand });
+    let (commit, rollback) = (RestoreVerdict::Commit, RestoreVerdict::Rollback);
     assert_eq!(
         next(moving, ManualVerdictContent::Judged(rollback)),
         NextStep::Wait(WaitReason::Doubt),

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use lifeboat_crds::journal::{Inodes, Record, WalInodes};
+use lifeboat_crds::journal::{ExchangedInodes, JournalRecord, WalInodes};
 use lifeboat_crds::mark::Outcome;
 use lifeboat_crds::order::RestoreId;
 use lifeboat_protocol::JournalSummary;
@@ -15,7 +15,8 @@ use lifeboat_protocol::next_step::{DataSide, ExchangedTree};
 use lifeboat_protocol::observed::{PlacedTree, PlacedTrees, StagingState};
 use stateright::{Checker, HasDiscoveries, Model, Property};
 
-const INODES: Inodes = Inodes { old_member: 1, new_member: 2, wal: Some(WalInodes { old: 3, new: 4 }) };
+const INODES: ExchangedInodes =
+    ExchangedInodes { old_member: 1, new_member: 2, wal: Some(WalInodes { old: 3, new: 4 }) };
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct FileWorld {
@@ -157,12 +158,12 @@ impl FileWorld {
     }
 
     fn act(&mut self, runner: usize, act: FileAct) {
-        let mut record = |record: &Record| self.journal = self.journal.with(record, Duration::ZERO);
+        let mut record = |record: &JournalRecord| self.journal = self.journal.with(record, Duration::ZERO);
         match act {
-            FileAct::Begin => record(&Record::IntendPrepared { inodes: INODES }),
-            FileAct::Leave => record(&Record::Left { reason: lifeboat_crds::mark::Reason::StepFailed }),
+            FileAct::Begin => record(&JournalRecord::IntendPrepared { inodes: INODES }),
+            FileAct::Leave => record(&JournalRecord::Left { reason: lifeboat_crds::mark::Reason::StepFailed }),
             FileAct::End(outcome) => {
-                record(&Record::Ended { restore_id: RestoreId::new("host", "m0", 1, ""), outcome });
+                record(&JournalRecord::Ended { restore_id: RestoreId::new("host", "m0", 1, ""), outcome });
                 if outcome == Outcome::RolledBack {
                     (self.journal, self.staging) = (JournalSummary::default(), StagingState::Absent);
                     self.runners[runner].decided = Some(FileAct::GiveUp);
@@ -202,7 +203,7 @@ impl FileModel {
         Some(match decide_file(&seen) {
             FileRestoreStep::Start => FileAct::Start,
             FileRestoreStep::Hold => FileAct::Hold,
-            FileRestoreStep::Record(Record::Left { reason: _ }) => FileAct::Leave,
+            FileRestoreStep::Record(JournalRecord::Left { reason: _ }) => FileAct::Leave,
             FileRestoreStep::Record(_) if self.0 == Some(BrokenFileVariant::WritesNothingDown) => {
                 FileAct::Carry(FileEffect::Exchange { tree: ExchangedTree::Member, to: DataSide::New })
             }

@@ -7,7 +7,7 @@ mod world;
 
 use std::collections::{BTreeSet, HashSet};
 
-use lifeboat_crds::mark::{Outcome, Verdict};
+use lifeboat_crds::mark::{Outcome, RestoreVerdict};
 use stateright::Model;
 use world::breach::Breach;
 use world::broken::BrokenVariant;
@@ -20,8 +20,8 @@ use world::model::RestoreModel;
 /// How far a node went, as its journal tells at the end: stopped, about to exchange, to serve, verified; decisions it
 /// attempted; whether it left; what it learnt; how it ended. And what its disk and processes tell: the new data was in
 /// place, started whole, put back or never.
-type MemberHistory = ([bool; 4], [bool; 2], bool, Option<Verdict>, Option<Outcome>, [bool; 3]);
-type RestoreEnd = (Vec<MemberHistory>, Option<Verdict>);
+type MemberHistory = ([bool; 4], [bool; 2], bool, Option<RestoreVerdict>, Option<Outcome>, [bool; 3]);
+type RestoreEnd = (Vec<MemberHistory>, Option<RestoreVerdict>);
 
 #[derive(Debug, Default)]
 struct ReachedStates {
@@ -33,7 +33,7 @@ struct ReachedStates {
 }
 
 impl ReachedStates {
-    fn verdict(&self) -> (&BTreeSet<&'static str>, bool, BTreeSet<Option<Verdict>>) {
+    fn verdict(&self) -> (&BTreeSet<&'static str>, bool, BTreeSet<Option<RestoreVerdict>>) {
         (&self.breaches, self.stuck, self.ends.iter().map(|(_, verdict)| *verdict).collect())
     }
 }
@@ -42,7 +42,7 @@ fn end_of(world: &ModelWorld, members: usize) -> RestoreEnd {
     let did = world.nodes[..members].iter().map(|node| {
         let ledger = node.ledger;
         let went = [ledger.quiesced_at.is_some(), ledger.inodes.is_some(), ledger.serving, ledger.in_doubt];
-        let attempted = [Verdict::Commit, Verdict::Rollback].map(|verdict| ledger.attempted.of(verdict));
+        let attempted = [RestoreVerdict::Commit, RestoreVerdict::Rollback].map(|verdict| ledger.attempted.of(verdict));
         let learned = ledger.learned.map(|(verdict, _)| verdict);
         let host = [node.was_prepared, node.went_forward, node.went_back];
         (went, attempted, ledger.left.is_some(), learned, ledger.ended, host)
@@ -100,9 +100,9 @@ fn what_is_shipped_gets_the_same_verdict_with_and_without_the_reduction() {
         for (did, verdict) in all.ends.difference(&fewer.ends) {
             // One that learnt of a Rollback after it had begun to stop and before it served.
             let midway = |(went, _, _, learned, _, _): &MemberHistory| {
-                went[0] && !went[2] && *learned == Some(Verdict::Rollback)
+                went[0] && !went[2] && *learned == Some(RestoreVerdict::Rollback)
             };
-            assert!(*verdict == Some(Verdict::Rollback) && did.iter().any(midway), "{did:?}");
+            assert!(*verdict == Some(RestoreVerdict::Rollback) && did.iter().any(midway), "{did:?}");
         }
     }
 }

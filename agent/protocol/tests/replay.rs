@@ -7,7 +7,7 @@ mod world;
 
 use std::time::Duration;
 
-use lifeboat_crds::journal::{self, Entry, JOURNAL_FORMAT, Journal, Record};
+use lifeboat_crds::journal::{self, JOURNAL_FORMAT, Journal, JournalEntry, JournalRecord};
 use lifeboat_protocol::{JournalSummary, KEEP_TIME_EVERY, NextStep, Observed, OrderTerms, decide};
 use proptest::prelude::*;
 use rand::rngs::StdRng;
@@ -56,11 +56,11 @@ fn finish(restore: &RestoreModel, mut world: ModelWorld, random: &mut StdRng) ->
     world
 }
 
-fn entry(sequence: usize, record: Record) -> Entry {
-    Entry { format: JOURNAL_FORMAT, sequence: sequence as u64, elapsed_millis: 0, record }
+fn entry(sequence: usize, record: JournalRecord) -> JournalEntry {
+    JournalEntry { format: JOURNAL_FORMAT, sequence: sequence as u64, elapsed_millis: 0, record }
 }
 
-fn text(entries: &[Entry]) -> Vec<u8> {
+fn text(entries: &[JournalEntry]) -> Vec<u8> {
     entries.iter().flat_map(|entry| journal::encode(entry).unwrap()).collect()
 }
 
@@ -81,14 +81,14 @@ proptest! {
         let random = &mut StdRng::seed_from_u64(seed);
         let restore = restore(3, wal);
         let mut world = restore.init_states().remove(0);
-        let mut entries: Vec<Entry> = Vec::new();
+        let mut entries: Vec<JournalEntry> = Vec::new();
         for _ in 0..1500 {
             let before = world.clone();
             let Some((action, next)) = some_step(&restore, &world, random, true) else { continue };
             world = next;
             if let WorldAction::SealOrder(0) = action {
                 let restore_id = restore.setting.order.restore_id.clone();
-                entries.push(entry(0, Record::Sealed { restore_id, order_digest: digest(0) }));
+                entries.push(entry(0, JournalRecord::Sealed { restore_id, order_digest: digest(0) }));
             }
             let WorldAction::Look { node: 0, late } = action else { continue };
             let (decision, _) = restore.look(&before, 0, late);
@@ -102,7 +102,7 @@ proptest! {
             prop_assert_eq!(decide(&world.observe(&restore.setting, 0, &ledger, &marks, false)), live);
 
             // Time is in it too: as old as the node that died, and as late.
-            let timed: Vec<Entry> = entries.iter().map(|entry| Entry { elapsed_millis: 7001 * entry.sequence,
+            let timed: Vec<JournalEntry> = entries.iter().map(|entry| JournalEntry { elapsed_millis: 7001 * entry.sequence,
                 ..entry.clone() }).collect();
             let lived = timed.iter().fold(JournalSummary::default(), |ledger, entry| {
                 ledger.with(&entry.record, Duration::from_millis(entry.elapsed_millis))
@@ -181,8 +181,9 @@ fn carrying_an_effect_out_twice_changes_nothing_more() {
 
 #[test]
 fn time_that_passed_before_a_restart_counts() {
-    let waited = Entry { format: JOURNAL_FORMAT, sequence: 0, elapsed_millis: 5000, record: Record::Waited };
+    let waited =
+        JournalEntry { format: JOURNAL_FORMAT, sequence: 0, elapsed_millis: 5000, record: JournalRecord::Waited };
     assert_eq!(JournalSummary::sum(std::slice::from_ref(&waited)).elapsed, Duration::from_secs(5));
-    let stopped = Entry { record: Record::IntendQuiesced, ..waited };
+    let stopped = JournalEntry { record: JournalRecord::IntendQuiesced, ..waited };
     assert_eq!(JournalSummary::sum(&[stopped]).quiesced_at, Some(Duration::from_secs(5)));
 }

@@ -55,7 +55,7 @@ pub async fn join_owners(
         };
         ownership.join(is_firsts).await.map_err(RebuildError::failed)
     };
-    remark_failure(&location.described().map_err(RebuildError::archive)?.location(), joining.await);
+    remark_failure(&location.read_location_file().map_err(RebuildError::archive)?.location(), joining.await);
     Ok(())
 }
 
@@ -68,7 +68,7 @@ pub struct LocationTakeOver<'t> {
 impl LocationTakeOver<'_> {
     /// The one that the backup came from.
     pub async fn take_named(&self, location: &ArchiveLocationArguments) -> Result<(), RebuildError> {
-        let described = location.described().map_err(RebuildError::archive)?.location();
+        let described = location.read_location_file().map_err(RebuildError::archive)?.location();
         if described.spec.access_mode == AccessMode::ReadWrite {
             let taking = async {
                 let archives = ClusterArchives::open(location, self.cancel).await.map_err(RebuildError::archive)?;

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use lifeboat_archives::partial_file::partial_path;
-use lifeboat_crds::journal::{Inodes, WalInodes};
+use lifeboat_crds::journal::{ExchangedInodes, WalInodes};
 use lifeboat_crds::order::EtcdClusterId;
 use lifeboat_master::data_volume::directories::{inode_number, rename_durably};
 use lifeboat_master::data_volume::error::DataVolumeError;
@@ -33,7 +33,7 @@ pub struct DataLayout {
     pub cluster: Option<EtcdClusterId>,
     pub staging: StagingState,
     /// Directories to exchange, once both are there.
-    pub inodes: Option<Inodes>,
+    pub inodes: Option<ExchangedInodes>,
 }
 
 impl DataTrees {
@@ -66,7 +66,7 @@ impl DataTrees {
     }
 
     /// Sees what lies where. `known` are the directories that the journal names.
-    pub fn look(&self, known: Option<Inodes>) -> Result<DataLayout, DataVolumeError> {
+    pub fn look(&self, known: Option<ExchangedInodes>) -> Result<DataLayout, DataVolumeError> {
         if known.is_some_and(|known| known.wal.is_some() != self.place.wal_dir.is_some()) {
             return Err(DataVolumeError::Layout(
                 "the WAL directory in etcd's manifest has changed since the restore began to swap the data: change it \
@@ -84,7 +84,7 @@ impl DataTrees {
                 member: if member.is_some() { PlacedTree::Old } else { PlacedTree::Unknown },
                 wal: wal.map(|wal| if wal.is_some() { PlacedTree::Old } else { PlacedTree::Unknown }),
             },
-            Some(Inodes { old_member, new_member, wal: wals }) => PlacedTrees {
+            Some(ExchangedInodes { old_member, new_member, wal: wals }) => PlacedTrees {
                 member: which(member, old_member, new_member),
                 wal: wal.map(|wal| wals.map_or(PlacedTree::Unknown, |WalInodes { old, new }| which(wal, old, new))),
             },
@@ -125,7 +125,7 @@ impl DataTrees {
         [partial_path(&whole), whole]
     }
 
-    fn to_exchange(&self) -> Result<Option<Inodes>, DataVolumeError> {
+    fn to_exchange(&self) -> Result<Option<ExchangedInodes>, DataVolumeError> {
         let pair = (inode_number(&self.place.member())?, inode_number(&self.directory.staged_member())?);
         let (Some(old_member), Some(new_member)) = pair else { return Ok(None) };
         let wal = match (&self.place.wal_dir, &self.directory.staged_wal) {
@@ -135,7 +135,7 @@ impl DataTrees {
             }
             (Some(_) | None, _) => None,
         };
-        Ok(Some(Inodes { old_member, new_member, wal }))
+        Ok(Some(ExchangedInodes { old_member, new_member, wal }))
     }
 
     pub fn mark_proven(&self) -> Result<(), DataVolumeError> {
@@ -146,7 +146,7 @@ impl DataTrees {
     }
 
     /// Throws the restored data away. Only ever asked for while the old data is in place.
-    pub fn discard(&mut self, known: Option<Inodes>) -> Result<(), DataVolumeError> {
+    pub fn discard(&mut self, known: Option<ExchangedInodes>) -> Result<(), DataVolumeError> {
         if !self.look(known)?.placed.is(DataSide::Old) {
             return Err(DataVolumeError::Layout("the old data is not in place, so nothing is deleted".to_owned()));
         }
@@ -159,7 +159,7 @@ impl DataTrees {
     }
 
     /// Takes the locks of both data, or of the one that is left. One that is held is kept.
-    pub fn lock_both(&mut self, known: Option<Inodes>) -> Result<(), DataVolumeError> {
+    pub fn lock_both(&mut self, known: Option<ExchangedInodes>) -> Result<(), DataVolumeError> {
         self.lock_old(known)?;
         if self.new.is_none() {
             self.new = lock_database(&self.database(DataSide::New, known)?)?;
@@ -167,7 +167,7 @@ impl DataTrees {
         Ok(())
     }
 
-    pub fn lock_old(&mut self, known: Option<Inodes>) -> Result<(), DataVolumeError> {
+    pub fn lock_old(&mut self, known: Option<ExchangedInodes>) -> Result<(), DataVolumeError> {
         if self.old.is_none() {
             self.old = lock_database(&self.database(DataSide::Old, known)?)?;
             self.old_is_gone = self.old.is_none();
@@ -175,7 +175,7 @@ impl DataTrees {
         Ok(())
     }
 
-    pub fn release_placed(&mut self, known: Option<Inodes>) -> Result<(), DataVolumeError> {
+    pub fn release_placed(&mut self, known: Option<ExchangedInodes>) -> Result<(), DataVolumeError> {
         match self.look(known)?.placed.member {
             PlacedTree::Old => (self.old, self.old_is_gone) = (None, false),
             PlacedTree::New => self.new = None,
@@ -184,7 +184,7 @@ impl DataTrees {
         Ok(())
     }
 
-    fn database(&self, side: DataSide, known: Option<Inodes>) -> Result<PathBuf, DataVolumeError> {
+    fn database(&self, side: DataSide, known: Option<ExchangedInodes>) -> Result<PathBuf, DataVolumeError> {
         let is_placed = self.look(known)?.placed.member == side.into();
         let member = if is_placed { self.place.member() } else { self.directory.staged_member() };
         Ok(member.join("snap/db"))
@@ -198,7 +198,12 @@ impl DataTrees {
     }
 
     /// Exchanges one pair of directories, in one step of the file system, and makes it last.
-    pub fn exchange(&self, tree: ExchangedTree, to: DataSide, known: Option<Inodes>) -> Result<(), DataVolumeError> {
+    pub fn exchange(
+        &self,
+        tree: ExchangedTree,
+        to: DataSide,
+        known: Option<ExchangedInodes>,
+    ) -> Result<(), DataVolumeError> {
         let placed = self.look(known)?.placed;
         let (live, staged, lies) = match (tree, &self.place.wal_dir, &self.directory.staged_wal) {
             (ExchangedTree::Member, _, _) => (self.place.member(), self.directory.staged_member(), placed.member),
@@ -233,7 +238,7 @@ fn which(found: Option<u64>, old: u64, new: u64) -> PlacedTree {
     }
 }
 
-fn inode_of(known: Inodes, tree: ExchangedTree, side: DataSide) -> Option<u64> {
+fn inode_of(known: ExchangedInodes, tree: ExchangedTree, side: DataSide) -> Option<u64> {
     match (tree, side) {
         (ExchangedTree::Member, DataSide::Old) => Some(known.old_member),
         (ExchangedTree::Member, DataSide::New) => Some(known.new_member),

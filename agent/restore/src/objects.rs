@@ -120,7 +120,7 @@ impl RestoreAgent {
         self.opener.open(&locations.meeting.spec).await
     }
 
-    pub async fn portable(&self, location: &EtcdBackupLocation) -> Result<Vec<PortableFile>, RestoreTaskError> {
+    pub async fn portable_files(&self, location: &EtcdBackupLocation) -> Result<Vec<PortableFile>, RestoreTaskError> {
         let reach = self.opener.reach(&location.spec).await?;
         if let Some(BucketKeys::Gcs(key)) = &reach.keys
             && key.is_federated()
@@ -217,7 +217,7 @@ impl RestoreAgent {
             SealOutcome::Nothing | SealOutcome::WantsJoinCode(_) => return Ok(false),
         }
         let request = (!is_of_object).then(|| request_of_host(order, &file.name()));
-        let files = file.portable(&StoreKeyArguments::none()).map_err(HostRestoreError::from)?;
+        let files = file.portable_files(&StoreKeyArguments::none()).map_err(HostRestoreError::from)?;
         let provisions = ExecutorInputs { request: request.as_ref(), meeting: &files, source: None, identity: None };
         start_executor(site, &id, provisions).await?;
         tracing::info!(restore_id = %id, author = %order.author, "joined a restore that was started on another master");

@@ -10,7 +10,7 @@ use std::io::Read;
 use std::process::ExitCode;
 use std::time::Instant;
 
-use lifeboat_snapshot::{Content, MemoryScratch, Options, Verifier};
+use lifeboat_snapshot::{ContentCheck, MemoryScratch, Verifier, VerifyOptions};
 
 /// As the pieces of a snapshot's stream.
 const CHUNK: usize = 32 * 1024;
@@ -25,8 +25,8 @@ fn main() -> Result<ExitCode, Box<dyn std::error::Error>> {
     let mut file = File::open(path)?;
     let begun = Instant::now();
     let mut verifier = match with_hash_kv {
-        true => Verifier::with_hash_kv(Options::default(), Box::new(MemoryScratch::new(1 << 30))),
-        false => Verifier::new(Options::default()),
+        true => Verifier::with_hash_kv(VerifyOptions::default(), Box::new(MemoryScratch::new(1 << 30))),
+        false => Verifier::new(VerifyOptions::default()),
     };
     let mut buffer = vec![0; CHUNK];
     loop {
@@ -38,7 +38,7 @@ fn main() -> Result<ExitCode, Box<dyn std::error::Error>> {
     let (facts, hash_kv) = verifier.finish_with_hash_kv()?;
     let verified = begun.elapsed();
     println!("{facts:#?}");
-    if let (Content::Verified(database), Ok(mut hash_kv)) = (&facts.content, hash_kv) {
+    if let (ContentCheck::Verified(database), Ok(mut hash_kv)) = (&facts.content, hash_kv) {
         let compact = database.compact_revision.max(database.scheduled_compact_revision);
         match hash_kv.compute(database.revision, compact) {
             Ok(hash) => println!("HashKV({}) at compact revision {compact}: {hash}", database.revision),

@@ -2,7 +2,7 @@
 
 use crate::content_hash::ContentHash;
 use crate::error::SnapshotError;
-use crate::facts::{AlarmKind, ConfState, Database, RaisedAlarm, SnapshotMember};
+use crate::facts::{AlarmKind, ConfState, RaisedAlarm, SnapshotDatabase, SnapshotMember};
 use crate::hash_kv::{EntryIndex, EntryRuns};
 use crate::page::{BUCKET_FLAG, LeafEntry};
 use crate::protobuf::{FieldValue, MessageFields};
@@ -61,7 +61,7 @@ impl LeafReader for BucketList {
 /// Reads one bucket into the facts.
 pub(crate) struct BucketReader<'f> {
     name: &'f str,
-    facts: &'f mut Database,
+    facts: &'f mut SnapshotDatabase,
     /// Of bucket `key`: the last revision seen.
     last: Option<Revision>,
     /// Of any other bucket: the sum over its entries.
@@ -70,7 +70,11 @@ pub(crate) struct BucketReader<'f> {
 }
 
 impl<'f> BucketReader<'f> {
-    pub fn new(name: &'f str, facts: &'f mut Database, index: Option<(&'f mut EntryIndex, &'f mut EntryRuns)>) -> Self {
+    pub fn new(
+        name: &'f str,
+        facts: &'f mut SnapshotDatabase,
+        index: Option<(&'f mut EntryIndex, &'f mut EntryRuns)>,
+    ) -> Self {
         Self { name, facts, last: None, sum: ContentHash::default(), index }
     }
 

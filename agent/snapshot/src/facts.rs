@@ -6,20 +6,20 @@ use crate::content_hash::ContentHash;
 
 /// A snapshot whose trailer is right.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Facts {
+pub struct CheckedSnapshot {
     /// Bytes, trailer included.
     pub size: u64,
     /// SHA-256 of the whole file, trailer included.
     pub file_sha256: [u8; 32],
     /// What the pages say, as far as they were read.
-    pub content: Content,
+    pub content: ContentCheck,
 }
 
 /// Whether the pages were read and found sound.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Content {
+pub enum ContentCheck {
     /// Every page in use was checked.
-    Verified(Box<Database>),
+    Verified(Box<SnapshotDatabase>),
     /// The pages were not asked for, or could not be checked within the memory allowed: read the file again.
     Unverified {
         /// Why.
@@ -29,7 +29,7 @@ pub enum Content {
 
 /// A sound database.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Database {
+pub struct SnapshotDatabase {
     /// Identity of what bucket `key` holds.
     pub content_hash: ContentHash,
     /// Identity of what all other buckets hold: leases, members, users, alarms, the place in the Raft log; it differs
@@ -52,7 +52,7 @@ pub struct Database {
     /// alive.
     pub total_keys: u64,
     /// Members as the store lists them, also those without a name; before etcd 3.5.20 not who votes, see
-    /// [`Database::conf_state`].
+    /// [`SnapshotDatabase::conf_state`].
     pub members: Vec<SnapshotMember>,
     /// Who votes; nothing where the cluster was made by etcd 3.4 and no member came or went since.
     ///
@@ -83,7 +83,7 @@ pub struct Database {
     pub in_use_pages: u64,
 }
 
-impl Database {
+impl SnapshotDatabase {
     /// Takes the list of members for who votes, where a restore left what was so in the cluster before.
     pub(crate) fn settle_conf_state(&mut self) {
         let Some(state) = &mut self.conf_state else { return };

@@ -5,7 +5,7 @@ use std::io::Read;
 use crate::bucket::{BucketList, BucketReader};
 use crate::candidate::{CandidatePages, MemoryBudget};
 use crate::error::SnapshotError;
-use crate::facts::{Content, Database, Facts};
+use crate::facts::{CheckedSnapshot, ContentCheck, SnapshotDatabase};
 use crate::hash_kv::{EntryIndex, EntryRuns, HashKv, HashKvError, HashKvScratch};
 use crate::page::{DatabaseExtent, MetaPage, NO_FREELIST};
 use crate::record::{ChunkedList, PageRecord};
@@ -24,7 +24,7 @@ pub enum CheckDepth {
 
 /// How to verify.
 #[derive(Clone, Copy, Debug)]
-pub struct Options {
+pub struct VerifyOptions {
     /// How much is checked.
     pub level: CheckDepth,
     /// The longest node of several pages, bytes: one in use that is longer makes the content Unverified. Memory for
@@ -35,7 +35,7 @@ pub struct Options {
     pub raw_bytes: usize,
 }
 
-impl Default for Options {
+impl Default for VerifyOptions {
     fn default() -> Self {
         Self { level: CheckDepth::Content, window_bytes: 16 << 20, raw_bytes: 64 << 20 }
     }
@@ -48,23 +48,23 @@ const TOO_LARGE: &str = "a B-tree node is larger than the memory allowed";
 
 /// Checks a snapshot as it passes.
 pub struct Verifier {
-    options: Options,
+    options: VerifyOptions,
     trailer: Trailer,
     pages: PageSplitter,
 }
 
 impl Verifier {
     /// A verifier that has seen nothing.
-    pub fn new(options: Options) -> Self {
+    pub fn new(options: VerifyOptions) -> Self {
         Self::of(options, None)
     }
 
     /// A verifier that also keeps what [`HashKv`] is computed from, 24 bytes an entry, in `scratch`.
-    pub fn with_hash_kv(options: Options, scratch: Box<dyn HashKvScratch>) -> Self {
+    pub fn with_hash_kv(options: VerifyOptions, scratch: Box<dyn HashKvScratch>) -> Self {
         Self::of(options, Some(EntryIndex::new(scratch)))
     }
 
-    fn of(options: Options, index: Option<EntryIndex>) -> Self {
+    fn of(options: VerifyOptions, index: Option<EntryIndex>) -> Self {
         Self { options, trailer: Trailer::default(), pages: PageSplitter::new(options, index) }
     }
 
@@ -102,7 +102,7 @@ impl Verifier {
     ///
     /// # Errors
     /// With what is wrong; the trailer comes first, as everything else follows from damage to the bytes.
-    pub fn finish(self) -> Result<Facts, SnapshotError> {
+    pub fn finish(self) -> Result<CheckedSnapshot, SnapshotError> {
         self.finish_with_hash_kv().map(|(facts, _)| facts)
     }
 
@@ -111,21 +111,21 @@ impl Verifier {
     ///
     /// # Errors
     /// As [`Verifier::finish`].
-    pub fn finish_with_hash_kv(self) -> Result<(Facts, Result<HashKv, HashKvError>), SnapshotError> {
+    pub fn finish_with_hash_kv(self) -> Result<(CheckedSnapshot, Result<HashKv, HashKvError>), SnapshotError> {
         let Self { options, trailer, pages } = self;
         // What misses its end has no trailer that could be wrong.
         let missing = pages.find_missing(trailer.size());
         let (size, file_sha256) = trailer.finish().map_err(|error| missing.unwrap_or(error))?;
-        let unverified = |reason| (Content::Unverified { reason }, Err(HashKvError::Unverified { reason }));
+        let unverified = |reason| (ContentCheck::Unverified { reason }, Err(HashKvError::Unverified { reason }));
         let (content, hash_kv) = match options.level {
             CheckDepth::Checksum => unverified("only the checksum was asked for"),
             CheckDepth::Content => match pages.finish() {
-                Ok((database, hash_kv)) => (Content::Verified(Box::new(database)), hash_kv),
+                Ok((database, hash_kv)) => (ContentCheck::Verified(Box::new(database)), hash_kv),
                 Err(WalkError::TooLarge) => unverified(TOO_LARGE),
                 Err(WalkError::Damaged(error)) => return Err(error),
             },
         };
-        Ok((Facts { size, file_sha256, content }, hash_kv))
+        Ok((CheckedSnapshot { size, file_sha256, content }, hash_kv))
     }
 }
 
@@ -135,7 +135,7 @@ pub struct DatabaseVerifier(PageSplitter);
 
 impl DatabaseVerifier {
     /// A verifier that has seen nothing. The level of `options` does not count.
-    pub fn new(options: Options) -> Self {
+    pub fn new(options: VerifyOptions) -> Self {
         Self(PageSplitter::new(options, None))
     }
 
@@ -151,10 +151,10 @@ impl DatabaseVerifier {
     ///
     /// # Errors
     /// With what is wrong.
-    pub fn finish(self) -> Result<Content, SnapshotError> {
+    pub fn finish(self) -> Result<ContentCheck, SnapshotError> {
         match self.0.finish() {
-            Ok((database, _)) => Ok(Content::Verified(Box::new(database))),
-            Err(WalkError::TooLarge) => Ok(Content::Unverified { reason: TOO_LARGE }),
+            Ok((database, _)) => Ok(ContentCheck::Verified(Box::new(database))),
+            Err(WalkError::TooLarge) => Ok(ContentCheck::Unverified { reason: TOO_LARGE }),
             Err(WalkError::Damaged(error)) => Err(error),
         }
     }
@@ -177,7 +177,7 @@ struct DatabaseBody {
 }
 
 impl PageSplitter {
-    fn new(options: Options, index: Option<EntryIndex>) -> Self {
+    fn new(options: VerifyOptions, index: Option<EntryIndex>) -> Self {
         let budget = MemoryBudget { window: options.window_bytes, raw: options.raw_bytes };
         Self { budget, index, head: Vec::new(), body: None }
     }
@@ -213,7 +213,7 @@ impl PageSplitter {
         DatabaseExtent { page_size: u64::from(meta.page_size), pages: meta.high_water }.check_size(size).err()
     }
 
-    fn finish(mut self) -> Result<(Database, Result<HashKv, HashKvError>), WalkError> {
+    fn finish(mut self) -> Result<(SnapshotDatabase, Result<HashKv, HashKvError>), WalkError> {
         if self.body.is_none() {
             self.begin()?;
         }
@@ -248,7 +248,7 @@ impl DatabaseBody {
         self.next += 1;
     }
 
-    fn finish(self) -> Result<(Database, Result<HashKv, HashKvError>), WalkError> {
+    fn finish(self) -> Result<(SnapshotDatabase, Result<HashKv, HashKvError>), WalkError> {
         let Self { meta, next, partial: _, candidates } = self;
         if meta.high_water > next {
             return Err(SnapshotError::PagesMissing { wanted: meta.high_water, found: next }.into());
@@ -272,7 +272,7 @@ fn walk(
     meta: &MetaPage,
     records: &ChunkedList<PageRecord>,
     mut index: Option<(&mut EntryIndex, &mut EntryRuns)>,
-) -> Result<Database, WalkError> {
+) -> Result<SnapshotDatabase, WalkError> {
     let mut walk = TreeWalk::new(records, meta.high_water);
     walk.claim(0, 2)?;
     let mut root = BucketList::default();
@@ -283,7 +283,8 @@ fn walk(
             return Err(SnapshotError::BucketMissing { name: required }.into());
         }
     }
-    let mut facts = Database { page_size: meta.page_size, total_pages: meta.high_water, ..Database::default() };
+    let mut facts =
+        SnapshotDatabase { page_size: meta.page_size, total_pages: meta.high_water, ..SnapshotDatabase::default() };
     for bucket in &root.buckets {
         let name = String::from_utf8_lossy(&bucket.name);
         let index = index.as_mut().map(|(index, runs)| (&mut **index, &mut **runs));
@@ -310,7 +311,7 @@ fn walk(
 ///
 /// # Errors
 /// With what is wrong, or what reading said.
-pub fn verify_reader(mut reader: impl Read, options: Options) -> Result<Facts, SnapshotError> {
+pub fn verify_reader(mut reader: impl Read, options: VerifyOptions) -> Result<CheckedSnapshot, SnapshotError> {
     let mut verifier = Verifier::new(options);
     let mut buffer = vec![0; 256 * 1024];
     loop {

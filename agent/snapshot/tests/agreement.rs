@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use corpus::{ALL, LINES, database, sealed, snapshot, verify};
-use lifeboat_snapshot::{HashKvError, KeyVersion, MemoryScratch, Options, Verifier, visit_keys};
+use lifeboat_snapshot::{HashKvError, KeyVersion, MemoryScratch, Verifier, VerifyOptions, visit_keys};
 
 #[test]
 fn the_slow_reader_gives_the_same_facts_of_every_snapshot() {
@@ -96,7 +96,7 @@ fn any_split_of_the_stream_gives_the_same_result() {
         let bytes = snapshot(line, name);
         let whole = verify(&bytes).unwrap();
         for longest in [3, 100, 5000, 300_000].into_iter().filter(|longest| bytes.len() / longest < 100_000) {
-            let mut verifier = Verifier::new(Options::default());
+            let mut verifier = Verifier::new(VerifyOptions::default());
             let mut rest = bytes.as_slice();
             while !rest.is_empty() {
                 let (now, later) = rest.split_at(random(longest + 1).min(rest.len()));
@@ -113,7 +113,7 @@ fn a_database_without_a_trailer_gets_the_one_that_etcd_sends() {
     for (line, name) in [("3.5", "fresh"), ("3.6", "large"), ("3.7", "used")] {
         let bytes = snapshot(line, name);
         let (database, trailer) = bytes.split_at(bytes.len() - 32);
-        let mut verifier = Verifier::new(Options::default());
+        let mut verifier = Verifier::new(VerifyOptions::default());
         database.chunks(100_000).for_each(|chunk| verifier.update(chunk).unwrap());
         assert_eq!(verifier.seal().unwrap(), trailer, "{line} {name}");
         assert_eq!(verifier.finish().unwrap(), verify(&bytes).unwrap(), "{line} {name}");
@@ -175,7 +175,7 @@ fn hash_kv_is_what_the_letter_of_the_server_says_at_many_pairs_of_revisions() {
         let read = slow::read(&bytes).unwrap();
         let hash_kv = |seen_bytes| {
             let scratch = Box::new(MemoryScratch::new(1 << 20));
-            let mut verifier = Verifier::with_hash_kv(Options::default(), scratch);
+            let mut verifier = Verifier::with_hash_kv(VerifyOptions::default(), scratch);
             verifier.update(&bytes).unwrap();
             verifier.finish_with_hash_kv().unwrap().1.unwrap().with_seen_bytes(seen_bytes)
         };
@@ -203,7 +203,7 @@ fn hash_kv_is_what_the_letter_of_the_server_says_at_many_pairs_of_revisions() {
 #[test]
 fn an_index_that_finds_no_room_costs_hash_kv_and_nothing_else() {
     let bytes = snapshot("3.6", "deep");
-    let mut verifier = Verifier::with_hash_kv(Options::default(), Box::new(MemoryScratch::new(50_000)));
+    let mut verifier = Verifier::with_hash_kv(VerifyOptions::default(), Box::new(MemoryScratch::new(50_000)));
     verifier.update(&bytes).unwrap();
     let (facts, hash_kv) = verifier.finish_with_hash_kv().unwrap();
     assert_eq!(facts, verify(&bytes).unwrap());

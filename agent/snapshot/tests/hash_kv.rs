@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use corpus::{LINES, database};
 use lifeboat_ports::free_port;
-use lifeboat_snapshot::{ContentHash, Database, HashKv, HashKvError, HashKvScratch, Options, Verifier};
+use lifeboat_snapshot::{ContentHash, HashKv, HashKvError, HashKvScratch, SnapshotDatabase, Verifier, VerifyOptions};
 
 /// A scratch in a file that is gone when it is closed.
 struct FileScratch(File);
@@ -137,7 +137,7 @@ impl EtcdProcess {
     fn snapshot(&self, file: &Path) -> HashedSnapshot {
         self.run(&["snapshot", "save", file.to_str().unwrap()]);
         let scratch = Box::new(FileScratch(tempfile::tempfile().unwrap()));
-        let mut verifier = Verifier::with_hash_kv(Options::default(), scratch);
+        let mut verifier = Verifier::with_hash_kv(VerifyOptions::default(), scratch);
         verifier.update(&std::fs::read(file).unwrap()).unwrap();
         let (facts, hash_kv) = verifier.finish_with_hash_kv().unwrap();
         HashedSnapshot { database: database(facts), hash_kv: hash_kv.unwrap() }
@@ -152,7 +152,7 @@ struct HashReply {
 }
 
 struct HashedSnapshot {
-    database: Database,
+    database: SnapshotDatabase,
     hash_kv: HashKv,
 }
 

@@ -12,7 +12,7 @@ use std::sync::Mutex;
 
 use builder::{DatabaseBuilder, key_value, many_leaves, revision};
 use corpus::{sealed, snapshot, verify};
-use lifeboat_snapshot::{Content, MemoryScratch, Options, SnapshotError, Verifier};
+use lifeboat_snapshot::{ContentCheck, MemoryScratch, SnapshotError, Verifier, VerifyOptions};
 use peak_alloc::PeakAlloc;
 use proptest::prelude::*;
 
@@ -119,7 +119,7 @@ fn apply(bytes: &mut [u8], page_size: usize, damage: &PageDamage) {
 /// Both readers, and the bound on memory: a quarter of a mebibyte for buffers, and twice the file.
 fn hold(bytes: &[u8]) -> Result<(), TestCaseError> {
     let (said, memory) = peak(|| {
-        let mut verifier = Verifier::with_hash_kv(Options::default(), Box::new(MemoryScratch::new(1 << 20)));
+        let mut verifier = Verifier::with_hash_kv(VerifyOptions::default(), Box::new(MemoryScratch::new(1 << 20)));
         bytes.chunks(32 * 1024).try_for_each(|chunk| verifier.update(chunk))?;
         let (facts, hash_kv) = verifier.finish_with_hash_kv()?;
         let _ = hash_kv.map(|mut hash_kv| hash_kv.compute(i64::MAX, 0));
@@ -127,8 +127,8 @@ fn hold(bytes: &[u8]) -> Result<(), TestCaseError> {
     });
     prop_assert!(memory < 512 * 1024 + 2 * bytes.len(), "{memory} bytes for a file of {}", bytes.len());
     match (said.map(|facts| facts.content), slow::read(bytes).map(|read| read.facts)) {
-        (Ok(Content::Verified(fast)), Ok(slow)) => prop_assert_eq!(*fast, slow),
-        (Err(_), Err(_)) | (Ok(Content::Unverified { .. }), _) => {}
+        (Ok(ContentCheck::Verified(fast)), Ok(slow)) => prop_assert_eq!(*fast, slow),
+        (Err(_), Err(_)) | (Ok(ContentCheck::Unverified { .. }), _) => {}
         (Err(error), Ok(_)) => return Err(TestCaseError::fail(format!("only the slow reader takes it: {error}"))),
         (Ok(_), Err(why)) => return Err(TestCaseError::fail(format!("only the verifier takes it: {why}"))),
     }
@@ -179,8 +179,8 @@ fn snapshots_of_every_page_size_read_the_same_in_both_ways() {
     for bits in 10..=16 {
         let bytes = many_leaves(1 << bits, 40, 3, 4);
         match verify(&bytes).unwrap().content {
-            Content::Verified(fast) => assert_eq!(*fast, slow::read(&bytes).unwrap().facts, "2^{bits}"),
-            Content::Unverified { reason } => panic!("2^{bits}: {reason}"),
+            ContentCheck::Verified(fast) => assert_eq!(*fast, slow::read(&bytes).unwrap().facts, "2^{bits}"),
+            ContentCheck::Unverified { reason } => panic!("2^{bits}: {reason}"),
         }
     }
 }
@@ -229,11 +229,11 @@ fn the_revision_is_at_least_that_of_a_compaction_that_was_begun() {
     builder.meta.push((0, b"finishedCompactRev".to_vec(), revision(20, 0, false)));
     builder.meta.push((0, b"scheduledCompactRev".to_vec(), revision(50, 0, false)));
     match verify(&builder.finish(leaf, u64::MAX)).unwrap().content {
-        Content::Verified(database) => {
+        ContentCheck::Verified(database) => {
             assert_eq!((database.revision, database.compact_revision), (50, 20));
             assert_eq!(database.scheduled_compact_revision, 50);
         }
-        Content::Unverified { reason } => panic!("{reason}"),
+        ContentCheck::Unverified { reason } => panic!("{reason}"),
     }
 }
 
@@ -268,8 +268,8 @@ fn memory_grows_by_at_most_64_bytes_a_used_page() {
         let bytes = many_leaves(1024, leaves, 2, 25);
         let (facts, memory) = peak(|| verify(&bytes).unwrap());
         match facts.content {
-            Content::Verified(database) => (database.in_use_pages as usize, memory),
-            Content::Unverified { reason } => panic!("{reason}"),
+            ContentCheck::Verified(database) => (database.in_use_pages as usize, memory),
+            ContentCheck::Unverified { reason } => panic!("{reason}"),
         }
     };
     let (few, small) = measure(6_000);
@@ -301,8 +301,8 @@ fn nested_claims_are_bounded_in_memory_and_work() {
     builder::put_metas(&mut bytes, 1024, root, u64::MAX, used as u64 + 6_000);
     bytes.extend_from_slice(&[0; 32]);
     let bytes = sealed(bytes);
-    let options = Options { window_bytes: 1 << 20, ..Options::default() };
+    let options = VerifyOptions { window_bytes: 1 << 20, ..VerifyOptions::default() };
     let (facts, memory) = peak(|| lifeboat_snapshot::verify_reader(bytes.as_slice(), options).unwrap());
-    assert!(matches!(facts.content, Content::Verified(_)), "{:?}", facts.content);
+    assert!(matches!(facts.content, ContentCheck::Verified(_)), "{:?}", facts.content);
     assert!(memory < (4 << 20) + 64 * 6_100, "{memory} bytes");
 }

@@ -7,7 +7,9 @@ mod corpus;
 use std::path::Path;
 
 use corpus::{ALL, LINES, database, sealed, verify};
-use lifeboat_snapshot::{CheckDepth, Content, Options, SnapshotError, Verifier, verify_reader, visit_entries};
+use lifeboat_snapshot::{
+    CheckDepth, ContentCheck, SnapshotError, Verifier, VerifyOptions, verify_reader, visit_entries,
+};
 use proptest::prelude::*;
 use sha2::{Digest, Sha256};
 
@@ -74,7 +76,7 @@ fn chunk_sizes_make_no_difference() {
     let bytes = snapshot("etcd-3.6-used");
     let whole = verify(&bytes).unwrap();
     for size in [1, 31, 32, 33, 4095, 4096, 4097, 32 * 1024, 200_000] {
-        let mut verifier = Verifier::new(Options::default());
+        let mut verifier = Verifier::new(VerifyOptions::default());
         bytes.chunks(size).for_each(|chunk| verifier.update(chunk).unwrap());
         assert_eq!(verifier.finish().unwrap(), whole, "chunks of {size}");
     }
@@ -124,11 +126,12 @@ fn a_flipped_bit_in_a_value_changes_the_content_hash() {
 #[test]
 fn a_node_beyond_the_budget_leaves_the_content_unverified_and_nothing_else() {
     let bytes = snapshot("etcd-3.6-used");
-    let options = Options { window_bytes: 16 * 1024, ..Options::default() };
+    let options = VerifyOptions { window_bytes: 16 * 1024, ..VerifyOptions::default() };
     let facts = verify_reader(bytes.as_slice(), options).unwrap();
-    assert!(matches!(facts.content, Content::Unverified { .. }));
+    assert!(matches!(facts.content, ContentCheck::Unverified { .. }));
     let checksum =
-        verify_reader(bytes.as_slice(), Options { level: CheckDepth::Checksum, ..Options::default() }).unwrap();
+        verify_reader(bytes.as_slice(), VerifyOptions { level: CheckDepth::Checksum, ..VerifyOptions::default() })
+            .unwrap();
     assert_eq!((checksum.size, checksum.file_sha256), (facts.size, facts.file_sha256));
 }
 

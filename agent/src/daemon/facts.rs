@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
-use lifeboat_crds::member::{Certificates, FreeBytes, LastRestore, MemberFacts, UnreachableLocation};
+use lifeboat_crds::member::{ClientCertificateStatus, FreeBytes, LastRestore, MemberFacts, UnreachableLocation};
 use lifeboat_crds::{Quantity, Time};
 use lifeboat_etcd::error::EtcdError;
 use lifeboat_etcd::status::MemberStatus;
@@ -106,7 +106,7 @@ pub fn collect_facts(input: &MemberFactsInput<'_>) -> MemberFacts {
         problem: held.map(str::to_owned).or_else(|| problem(discovery, status, not_after, now)),
         tool_versions: (*tool_versions).clone(),
         free_bytes: (*free != FreeBytes::default()).then(|| free.clone()),
-        certificates: not_after.map(|end| Certificates { not_after: Some(Time(end)) }),
+        certificates: not_after.map(|end| ClientCertificateStatus { not_after: Some(Time(end)) }),
         agent_version: Some((*agent_version).to_owned()),
         heartbeat_time: Some(Time(now)),
         highest_revision_seen: *highest_revision_seen,

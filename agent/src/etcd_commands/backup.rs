@@ -20,7 +20,7 @@ use lifeboat_master::host::dated_name::{TIME, has_time, insert_time, matches_dat
 use lifeboat_master::host::shell_words::shell_path;
 use lifeboat_master::node::disused::disused_etcd_message;
 use lifeboat_master::node::{LocalMaster, NodeArguments};
-use lifeboat_snapshot::{Content, Facts};
+use lifeboat_snapshot::{CheckedSnapshot, ContentCheck};
 use tokio_util::sync::CancellationToken;
 
 use super::CommandError;
@@ -308,10 +308,10 @@ async fn save_file(
     if let Some(words) = disused_etcd_message(&client, node.discovery()).await {
         return Err(CommandError::Refused(words));
     }
-    let Facts { size, file_sha256, content } = save_snapshot(&client, save, &file, progress, cancel).await?;
+    let CheckedSnapshot { size, file_sha256, content } = save_snapshot(&client, save, &file, progress, cancel).await?;
     let database = match &content {
-        Content::Verified(database) => Some(database),
-        Content::Unverified { reason: _ } => None,
+        ContentCheck::Verified(database) => Some(database),
+        ContentCheck::Unverified { reason: _ } => None,
     };
     let removed = target.remove_oldest(&file)?;
     Ok(BackupReport {

@@ -19,7 +19,9 @@ use lifeboat_restore::file::error::FileRestoreError;
 use lifeboat_restore::file::order::minor_of;
 use lifeboat_restore::file::proof::{ProvenFile, prove_kept_file};
 use lifeboat_restore::objects::changes::SnapshotBaseline;
-use lifeboat_snapshot::{ConfState, Database, KeysError, SnapshotError, StoredEntry, visit_entries, visit_keys};
+use lifeboat_snapshot::{
+    ConfState, KeysError, SnapshotDatabase, SnapshotError, StoredEntry, visit_entries, visit_keys,
+};
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 
@@ -299,7 +301,7 @@ fn count_objects(
     Ok(counts)
 }
 
-fn members_of(database: &Database) -> Vec<InspectedMember> {
+fn members_of(database: &SnapshotDatabase) -> Vec<InspectedMember> {
     let role_of = |id: u64| match &database.conf_state {
         Some(ConfState { voters, .. }) if voters.contains(&id) => MemberRole::Voter,
         Some(ConfState { learners, .. }) if learners.contains(&id) => MemberRole::Learner,
@@ -325,7 +327,7 @@ fn members_of(database: &Database) -> Vec<InspectedMember> {
     listed.chain(unlisted).collect()
 }
 
-fn alarms_of(database: &Database) -> Vec<InspectedAlarm> {
+fn alarms_of(database: &SnapshotDatabase) -> Vec<InspectedAlarm> {
     let alarms = database.raised_alarms.iter().map(|alarm| {
         let member = database.members.iter().find(|member| member.id == alarm.member_id);
         InspectedAlarm {
@@ -494,7 +496,8 @@ mod tests {
             RaisedAlarm { member_id: 7, kind: AlarmKind::NoSpace },
             RaisedAlarm { member_id: 0, kind: AlarmKind::Corrupt },
         ];
-        let alarms = alarms_of(&Database { members: vec![member], raised_alarms, ..Database::default() });
+        let alarms =
+            alarms_of(&SnapshotDatabase { members: vec![member], raised_alarms, ..SnapshotDatabase::default() });
         assert_eq!((alarms[0].kind.as_str(), alarms[0].member_name.as_deref()), ("NOSPACE", Some("m0")));
         assert_eq!((alarms[1].kind.as_str(), alarms[1].member_id.as_deref()), ("CORRUPT", None));
     }

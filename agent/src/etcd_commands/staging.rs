@@ -28,7 +28,7 @@ use lifeboat_restore::file::perform::{digest_of, read_order};
 use lifeboat_restore::file::proof::{ProvenSnapshot, prove_database, prove_kept_file};
 use lifeboat_restore::file::tool_version::decide_tool;
 use lifeboat_restore::host_restores::highest_served::highest_served;
-use lifeboat_snapshot::Database;
+use lifeboat_snapshot::SnapshotDatabase;
 use rustix::fs::{Access, AtFlags, CWD, accessat};
 
 use super::CommandError;
@@ -211,7 +211,7 @@ fn mint_here(
     node: &LocalMaster,
     place: &EtcdDirectories,
     wanted: &StagingRequest<'_>,
-    (proven, live): (&ProvenSnapshot, Option<&Database>),
+    (proven, live): (&ProvenSnapshot, Option<&SnapshotDatabase>),
     remarks: &mut Vec<String>,
 ) -> Result<OrderFile, CommandError> {
     let manifest = read_manifest_beside(wanted.file, &proven.sha256).unwrap_or_else(|words| {
@@ -255,7 +255,7 @@ fn publish(
 }
 
 /// This node's own data: a restore must go beyond its revision, and it knows the masters and their etcd.
-fn read_live(place: &EtcdDirectories, stop: &AtomicBool, remarks: &mut Vec<String>) -> Option<Database> {
+fn read_live(place: &EtcdDirectories, stop: &AtomicBool, remarks: &mut Vec<String>) -> Option<SnapshotDatabase> {
     let database = place.database();
     if !database.exists() {
         return None;
@@ -272,9 +272,9 @@ fn read_live(place: &EtcdDirectories, stop: &AtomicBool, remarks: &mut Vec<Strin
 /// Gives file and order their names; the file last, because its name is what starts the restore.
 fn put(place: &EtcdDirectories, partial: PartialFile, order: &[u8]) -> Result<(), CommandError> {
     let owner = DataOwner::of(place)?;
-    owner.give(partial.path())?;
+    owner.apply_to(partial.path())?;
     crashsafe::replace_file(&place.order(), order, PRIVATE)?;
-    owner.give(&place.order())?;
+    owner.apply_to(&place.order())?;
     partial.place().map_err(SaveError::File)?;
     crashsafe::remove_file(&place.failed())?;
     Ok(sync_directory(&place.volume)?)

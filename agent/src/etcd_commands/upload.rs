@@ -96,7 +96,7 @@ pub async fn upload_backup(
 ) -> Result<BackupReport, CommandError> {
     let described = LocationFile::read_named(file, arguments.name.as_deref()).map_err(ArchiveError::from)?;
     let store = described.open(&arguments.keys).await?;
-    if let Some(words) = described.doubt() {
+    if let Some(words) = described.whitespace_warning() {
         refuse_new(store.as_ref(), words).await?;
     }
     let location = described.location();

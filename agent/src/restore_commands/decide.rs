@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use lifeboat_crds::NodeName;
-use lifeboat_crds::journal::Record;
+use lifeboat_crds::journal::JournalRecord;
 use lifeboat_crds::order::RestoreId;
 use lifeboat_executor::{JournalFile, SealedOrder, read_journal};
 use lifeboat_master::host::shell_words::shell_word;
@@ -144,7 +144,7 @@ async fn hand_over(
     } else if !ledger(&journal)?.is_some_and(|ledger| ledger.surrendered) {
         let mut file = JournalFile::open(&journal, &directory.lock())?;
         let elapsed = JournalSummary::sum(file.entries()).elapsed;
-        file.append(Record::Surrendered, elapsed)?;
+        file.append(JournalRecord::Surrendered, elapsed)?;
     }
     writeln!(
         out,

@@ -77,9 +77,9 @@ async fn install(
 ) -> Result<(), HostRestoreError> {
     discover_restore_host(node.clone()).await?.need_static_pods()?;
     let cluster = ClusterArchives::open(place, cancel).await?.cluster;
-    let location = place.described()?;
-    cache_location(&node.state_dir, &location.name(), &location.portable(place.keys())?)?;
-    GuardDirectory::below(&node.state_dir).want(&GuardRequest { cluster, by: GuardRequester::Hand })?;
+    let location = place.read_location_file()?;
+    cache_location(&node.state_dir, &location.name(), &location.portable_files(place.keys())?)?;
+    GuardDirectory::below(&node.state_dir).write_request(&GuardRequest { cluster, by: GuardRequester::Hand })?;
     if install_guard(node).await? {
         writeln!(out, "{UNIT} guards this master")?;
     } else {

@@ -51,7 +51,7 @@ pub async fn run(
 ) -> Result<(), HostRestoreError> {
     let RestoreJoinArguments { code, place, unlock, without_data, detach, site } = arguments;
     let site = RestoreHost { without_data, ..discover_restore_host(site).await? };
-    let location = place.described()?;
+    let location = place.read_location_file()?;
     // Before this master takes part.
     let identity = read_identity(unlock.path())?;
     let here = local_restores(&site)?;
@@ -71,7 +71,7 @@ pub async fn run(
         seal_or_ask(&site, (&shelf.store, &shelf.cluster), given, ask).await?
     };
     let request = request_of_host(&site.restore(&id).read_order_alone()?, &location.name());
-    let meeting = location.portable(place.keys())?;
+    let meeting = location.portable_files(place.keys())?;
     start_executor(&site, &id, ExecutorInputs { request: Some(&request), meeting: &meeting, source: None, identity })
         .await?;
     writeln!(out, "{} takes part in restore {id}", site.name)?;

@@ -173,7 +173,7 @@ pub async fn run(
     let remarks = remarks.chain(site.node.discovery().not_covered.iter().cloned());
     findings.extend(remarks.map(|words| Finding::new(FindingKind::NotCompared, words)));
 
-    let location = arguments.place.described()?.name();
+    let location = arguments.place.read_location_file()?.name();
     let request = request_of(&arguments, &found.manifest, &location, safety);
     let mut plan = plan_restore(&request, &acknowledged(&arguments), &survey.facts, (&found, &location), findings);
     let ordered = plan.members.iter().find(|member| member.name == site.place.own.name);
@@ -216,7 +216,7 @@ async fn begin(
     let StartedRestore { restore_id, digest, slot: _, key } = &started;
     let code = JoinCode { key: key.clone(), digest: digest.clone() };
     let shown = code.reveal();
-    let location = arguments.place.described()?;
+    let location = arguments.place.read_location_file()?;
     // What agents join by themselves they join without a private key.
     let (key_file, agents) = match arguments.unlock.path() {
         Some(_) => {
@@ -242,7 +242,7 @@ async fn begin(
     out.flush()?;
     // Only now: what nobody carries out must leave no private key behind.
     let request = request_of_host(&site.restore(restore_id).read_order_alone()?, &location.name());
-    let meeting = location.portable(arguments.place.keys())?;
+    let meeting = location.portable_files(arguments.place.keys())?;
     start_executor(
         site,
         restore_id,
@@ -317,7 +317,7 @@ async fn find_safety_refusal(
     if refused.is_some() || !serves {
         return Ok(refused);
     }
-    let location = arguments.place.described()?.location();
+    let location = arguments.place.read_location_file()?.location();
     Ok(find_refusal_of_location(site, (&location.spec, shelf.store.as_ref()), &shelf.cluster).await)
 }
 

@@ -10,7 +10,7 @@ use futures::StreamExt as _;
 
 use crate::error::StoreError;
 use crate::key::ObjectKey;
-use crate::probe::{Creation, create_once, probe_conditional_create};
+use crate::probe::{CreateOutcome, create_once, probe_conditional_create};
 use crate::store::{ListRequest, ObjectStore, PutMode};
 use crate::upload::Part;
 
@@ -196,7 +196,7 @@ impl ConformancePrefix<'_> {
         })?;
         require(self.read_from(&key, 0).await? == body, || "the second create changed the object".to_owned())?;
         let again = create_once(self.store, &key, body).await;
-        require(again == Ok(Creation::AlreadySame), || format!("creating the same bytes gave {again:?}"))?;
+        require(again == Ok(CreateOutcome::AlreadySame), || format!("creating the same bytes gave {again:?}"))?;
         let probe = self.key("probe")?;
         let kept = probe_conditional_create(self.store, &probe).await.map_err(told("probe"))?;
         require(kept, || "the probe finds no conditional create".to_owned())

@@ -353,7 +353,7 @@ fn flip_bit(stream: ObjectStream, at: u64) -> ObjectStream {
 mod tests {
     use super::*;
     use crate::memory::MemoryStore;
-    use crate::probe::{Creation, create_once};
+    use crate::probe::{CreateOutcome, create_once};
     use crate::retry::{RetryPolicy, retry};
     use tokio_util::sync::CancellationToken;
 
@@ -379,7 +379,7 @@ mod tests {
             create_once(&store, &key, body.clone())
         })
         .await;
-        assert_eq!(made, Ok(Creation::AlreadySame));
+        assert_eq!(made, Ok(CreateOutcome::AlreadySame));
         let other = create_once(&store, &key, Bytes::from_static(b"other!")).await;
         assert!(matches!(other, Err(StoreError::AlreadyExists { .. })), "{other:?}");
     }

@@ -38,7 +38,7 @@ pub use key::{KeyError, ObjectKey};
 pub use lock::{ObjectLock, ObjectLockMode};
 pub use memory::MemoryStore;
 pub use object::{Checksum, ObjectBody, ObjectMeta, ObjectStream};
-pub use probe::{Creation, create_once, probe_conditional_create, probe_racing_creates};
+pub use probe::{CreateOutcome, create_once, probe_conditional_create, probe_racing_creates};
 pub use retry::{RetryPolicy, retry, retry_through_outage};
 pub use s3::{ENVIRONMENT, S3ChecksumMode, S3Config, S3Credentials, S3Store, ServerSideEncryption};
 pub use store::{ListCursor, ListPage, ListRequest, ListedObject, ObjectStore, PutMode, PutReceipt};
@@ -47,6 +47,6 @@ pub use upload::{ObjectUpload, Part, PartReceipt, PendingUpload};
 // The names of release 0.1.0.
 #[doc(hidden)]
 pub use self::{
-    ObjectUpload as Upload, PutReceipt as Put, S3ChecksumMode as Checksums, S3Credentials as Credentials,
-    StoreTimeouts as Timeouts,
+    CreateOutcome as Creation, ObjectUpload as Upload, PutReceipt as Put, S3ChecksumMode as Checksums,
+    S3Credentials as Credentials, StoreTimeouts as Timeouts,
 };

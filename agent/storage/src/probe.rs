@@ -16,7 +16,7 @@ use crate::store::{ObjectStore, PutMode, PutReceipt};
 
 /// How a create of exact bytes ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Creation {
+pub enum CreateOutcome {
     /// This call made the object.
     Created(PutReceipt),
     /// An object with these very bytes was there before: usually an earlier try of ours whose answer was lost.
@@ -28,13 +28,13 @@ pub enum Creation {
 ///
 /// # Errors
 /// [`StoreError::AlreadyExists`] if an object with other bytes is there; else as [`ObjectStore::put`].
-pub async fn create_once(store: &dyn ObjectStore, key: &ObjectKey, body: Bytes) -> Result<Creation, StoreError> {
+pub async fn create_once(store: &dyn ObjectStore, key: &ObjectKey, body: Bytes) -> Result<CreateOutcome, StoreError> {
     match store.put(key, body.clone(), PutMode::CreateNew).await {
-        Ok(put) => Ok(Creation::Created(put)),
+        Ok(put) => Ok(CreateOutcome::Created(put)),
         Err(StoreError::AlreadyExists { store: description, key: taken }) => {
             let other = StoreError::AlreadyExists { store: description, key: taken };
             match store.get_small(key, body.len()).await {
-                Ok(present) if present == body => Ok(Creation::AlreadySame),
+                Ok(present) if present == body => Ok(CreateOutcome::AlreadySame),
                 Ok(_) | Err(StoreError::TooLarge { .. }) => Err(other),
                 Err(error) => Err(error),
             }

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::Instant;
 
 use anyhow::{Result, ensure};
-use lifeboat_snapshot::{Content, Options, Verifier};
+use lifeboat_snapshot::{ContentCheck, Verifier, VerifyOptions};
 
 /// As the pieces of a snapshot's stream.
 const CHUNK: usize = 32 * 1024;
@@ -20,13 +20,17 @@ pub fn measure_verifier(kept: &Path, runs: u32) -> Result<Vec<f64>> {
     // The first does not count.
     for _ in 0..=runs {
         let begun = Instant::now();
-        let mut verifier = Verifier::new(Options::default());
+        let mut verifier = Verifier::new(VerifyOptions::default());
         for chunk in database.chunks(CHUNK) {
             verifier.update(black_box(chunk))?;
         }
         let facts = verifier.finish()?;
         let seconds = begun.elapsed().as_secs_f64();
-        ensure!(matches!(facts.content, Content::Verified(_)), "the content was not verified: {:?}", facts.content);
+        ensure!(
+            matches!(facts.content, ContentCheck::Verified(_)),
+            "the content was not verified: {:?}",
+            facts.content
+        );
         speeds.push(database.len() as f64 / f64::from(1 << 30) / seconds);
     }
     Ok(speeds.split_off(1))

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
 use lifeboat_crds::document::Envelope;
-use lifeboat_crds::signing::{Domain, SigningKey};
+use lifeboat_crds::signing::{SignatureDomain, SigningKey};
 use lifeboat_e2e::bucket::files_below;
 use lifeboat_e2e::restores::ENDS;
 use serde_json::Value;
@@ -98,7 +98,7 @@ impl RestoreMatrix<'_> {
                 let other = std::fs::read(stored("/manifest.json", false)?)?;
                 let mut payload = Envelope::<Value>::from_bytes(&other)?.payload;
                 payload["backupId"] = self.restores.backup.as_str().into();
-                let signed = Envelope::sign(payload, Domain::MANIFEST, &SigningKey::from_seed([7; 32]))?;
+                let signed = Envelope::sign(payload, SignatureDomain::MANIFEST, &SigningKey::from_seed([7; 32]))?;
                 return Ok((stored("/manifest.json", true)?, signed.to_bytes()?));
             }
         }

@@ -5,7 +5,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
-use lifeboat_crds::journal::{Inodes, Journal, Record, decode};
+use lifeboat_crds::journal::{ExchangedInodes, Journal, JournalRecord, decode};
 use lifeboat_crds::mark::{Outcome, ServedFacts};
 use lifeboat_e2e::masters::VOLUME;
 use lifeboat_e2e::restores::{ENDS, OrderedRestore};
@@ -125,17 +125,17 @@ impl RestoreMatrix<'_> {
         let [first, _, third] = all.as_slice() else { unreachable!("three masters") };
         let ordered = self.order_killed("Recorded(Staged)", &PATIENT).await?;
         let volume = third.path(VOLUME);
-        let inodes = Inodes {
+        let inodes = ExchangedInodes {
             old_member: inode(&volume.join("member"))?,
             new_member: inode(&volume.join("lifeboat").join(&ordered.id).join("new/member"))?,
             wal: None,
         };
-        self.killed_after(third, &ordered, &Record::IntendPrepared { inodes }).await?;
-        self.killed_after(third, &ordered, &Record::IntendServed).await?;
+        self.killed_after(third, &ordered, &JournalRecord::IntendPrepared { inodes }).await?;
+        self.killed_after(third, &ordered, &JournalRecord::IntendServed).await?;
         // The others are a quorum, and serve what this one is going to.
         let facts = self.served(first, &ordered).await?;
-        self.killed_after(third, &ordered, &Record::Served { facts }).await?;
-        let ended = Record::Ended { restore_id: ordered.id.parse()?, outcome: Outcome::Committed };
+        self.killed_after(third, &ordered, &JournalRecord::Served { facts }).await?;
+        let ended = JournalRecord::Ended { restore_id: ordered.id.parse()?, outcome: Outcome::Committed };
         self.killed_after(third, &ordered, &ended).await?;
         let (outcome, outage) = self.end(&all, &ordered, &before).await?;
         for record in ["IntendPrepared", "Served", "Ended"] {
@@ -146,7 +146,7 @@ impl RestoreMatrix<'_> {
     }
 
     /// Starts the executor of a master again, which is dead, and waits until it has recorded this and died.
-    async fn killed_after(&self, node: &TestbedNode, ordered: &OrderedRestore, record: &Record) -> Result<()> {
+    async fn killed_after(&self, node: &TestbedNode, ordered: &OrderedRestore, record: &JournalRecord) -> Result<()> {
         self.restores.crash_at(node, &[format!("Recorded({record:?})")])?;
         self.restores.join(node, &ordered.code).await?.done()?;
         self.wait_killed(node, ordered).await.with_context(|| format!("{record:?}"))
@@ -156,11 +156,11 @@ impl RestoreMatrix<'_> {
     async fn served(&self, node: &TestbedNode, ordered: &OrderedRestore) -> Result<ServedFacts> {
         let journal = node.path(VOLUME).join("lifeboat").join(&ordered.id).join("journal");
         eventually(&format!("a restored etcd on {}", node.name), ENDS, async || {
-            let Journal::Entries { entries, good: _ } = decode::<Record>(&std::fs::read(&journal)?)? else {
+            let Journal::Entries { entries, good: _ } = decode::<JournalRecord>(&std::fs::read(&journal)?)? else {
                 bail!("another version wrote this journal")
             };
             let facts = entries.iter().find_map(|entry| match &entry.record {
-                Record::Served { facts } => Some(*facts),
+                JournalRecord::Served { facts } => Some(*facts),
                 _ => None,
             });
             Ok(facts)

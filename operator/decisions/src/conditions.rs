@@ -81,7 +81,7 @@ impl ReadyState {
     }
 
     /// Wrong at present, but it may pass by itself; tools wait.
-    pub fn troubled(reason: Reason, message: impl Into<String>) -> Self {
+    pub fn failing_for_now(reason: Reason, message: impl Into<String>) -> Self {
         Self::InProgress { ready: NotReadyStatus::False, reason, message: message.into() }
     }
 
@@ -92,7 +92,11 @@ impl ReadyState {
 
     /// Wrong; tools wait for the first minute of it, because what is missing often comes a moment later.
     pub fn missing(reason: Reason, message: impl Into<String>, since: Timestamp, now: Timestamp) -> Self {
-        if now < after(since, crate::GRACE) { Self::troubled(reason, message) } else { Self::failed(reason, message) }
+        if now < after(since, crate::GRACE) {
+            Self::failing_for_now(reason, message)
+        } else {
+            Self::failed(reason, message)
+        }
     }
 
     /// Whether it is as its spec says.
@@ -201,7 +205,7 @@ mod tests {
         (0..4u8, reason, good).prop_map(|(kind, reason, good)| match kind {
             0 => ReadyState::current(good, "words"),
             1 => ReadyState::waiting(reason, "words"),
-            2 => ReadyState::troubled(reason, "words"),
+            2 => ReadyState::failing_for_now(reason, "words"),
             _ => ReadyState::failed(reason, "words"),
         })
     }
@@ -223,7 +227,7 @@ mod tests {
         let since = Timestamp::UNIX_EPOCH;
         let at =
             |second| ReadyState::missing(Reason::LocationMissing, "", since, Timestamp::from_second(second).unwrap());
-        assert_eq!(at(59), ReadyState::troubled(Reason::LocationMissing, ""));
+        assert_eq!(at(59), ReadyState::failing_for_now(Reason::LocationMissing, ""));
         assert_eq!(at(60), ReadyState::failed(Reason::LocationMissing, ""));
     }
 

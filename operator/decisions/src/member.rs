@@ -55,7 +55,10 @@ fn judge(member: &EtcdMember, unchanged_for: Duration, agreements: &[MemberAgree
         return ReadyState::waiting(Reason::AgentUnavailable, words);
     }
     if let Some(problem) = &facts.problem {
-        return ReadyState::troubled(Reason::NoHealthyMember, format!("etcd on {node} cannot be backed up: {problem}"));
+        return ReadyState::failing_for_now(
+            Reason::NoHealthyMember,
+            format!("etcd on {node} cannot be backed up: {problem}"),
+        );
     }
     let is_over = |divergence: &MemberDivergence| agreements.iter().any(|agreement| agreement.is_after(divergence));
     if let Some(MemberDivergence { revision, members, time }) =
@@ -72,7 +75,7 @@ fn judge(member: &EtcdMember, unchanged_for: Duration, agreements: &[MemberAgree
     }
     match facts.has_leader {
         Some(true) => ReadyState::current(ReadyReason::Accepted, healthy_words(node, &facts.alarms, &facts.errors)),
-        Some(false) => ReadyState::troubled(
+        Some(false) => ReadyState::failing_for_now(
             Reason::NoHealthyMember,
             format!("etcd on {node} sees no leader: are most of the other members running?"),
         ),

@@ -97,7 +97,7 @@ pub fn decide_schedule(observed: &ObservedSchedule<'_>, now: Timestamp) -> Sched
         Some(words) => {
             let words = format!("no backup can be made: {words}");
             let due = DueRuns { is_held: true, ..DueRuns::none_due(observed, now) };
-            (ReadyState::troubled(Reason::WriteRefused, words), due)
+            (ReadyState::failing_for_now(Reason::WriteRefused, words), due)
         }
         None => {
             let notes = [ready_state::spool_words(schedule), ready_state::earlier_words(schedule, backups)];
@@ -155,7 +155,7 @@ pub fn show_leaderless(schedule: &EtcdBackupSchedule, words: &str, now: Timestam
     let mut shown: Vec<ConditionDraft> =
         kept.filter(|shown| ![Ready, Reconciling, Stalled].contains(&shown.type_)).collect();
     let words = format!("no operator can lead (take the leader lease), so no backup is made: {words}");
-    shown.extend(ReadyState::troubled(Reason::WriteRefused, words).shown());
+    shown.extend(ReadyState::failing_for_now(Reason::WriteRefused, words).shown());
     let generation = schedule.metadata.generation.unwrap_or(0);
     let conditions = merge_conditions(&before.conditions, &shown, generation, now);
     EtcdBackupScheduleStatus { conditions, execution: None, ..before }

@@ -86,7 +86,7 @@ Nothing was touched. To start exactly this:
             "quorum": "2 of 3 are healthy", "databaseSize": "24Mi", "free": "9Gi"}}});
         let screen = plan_screen(&restore("AwaitingApproval", "", &[], plan), Timestamp::UNIX_EPOCH, 100);
         for words in
-            ["the member on m1 is made anew", "2 of 3 are healthy", "24Mi are needed, 9Gi are free", "--code 1"]
+            ["the member on m1 is re-initialised", "2 of 3 are healthy", "24Mi are needed, 9Gi are free", "--code 1"]
         {
             assert!(screen.contains(words), "{words}: {screen}");
         }

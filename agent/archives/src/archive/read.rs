@@ -11,7 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::TryStreamExt;
 use lifeboat_crds::manifest::{Manifest, ManifestArchive, ManifestSnapshot};
-use lifeboat_snapshot::{CheckDepth, Content, Facts, Options, SnapshotError, Verifier};
+use lifeboat_snapshot::{CheckDepth, CheckedSnapshot, ContentCheck, SnapshotError, Verifier, VerifyOptions};
 use lifeboat_storage::{ObjectKey, ObjectStore, ObjectStream, RetryPolicy, StoreError, retry};
 use sha2::{Digest, Sha256};
 use tokio::sync::mpsc;
@@ -68,7 +68,7 @@ pub enum ArchiveReadError {
 }
 
 /// Memory for a reading, bytes: unlike a backup it holds no parts, and the chart allows the agent 512 MiB.
-const ROOMY: Options = Options { level: CheckDepth::Content, window_bytes: 64 << 20, raw_bytes: 128 << 20 };
+const ROOMY: VerifyOptions = VerifyOptions { level: CheckDepth::Content, window_bytes: 64 << 20, raw_bytes: 128 << 20 };
 
 #[derive(Debug, Default)]
 pub struct ArchiveReadOptions {
@@ -89,7 +89,7 @@ pub async fn read_archive(
     reading: ArchiveReadOptions,
     progress: &Arc<TaskProgress>,
     cancel: &CancellationToken,
-) -> Result<Facts, ArchiveReadError> {
+) -> Result<CheckedSnapshot, ArchiveReadError> {
     let ManifestArchive { size_bytes, sha256, compression, recipients } = &manifest.archive;
     if compression != "zstd" {
         return Err(ArchiveReadError::NotSupported(format!(
@@ -198,7 +198,7 @@ fn unpack(
     chunks: mpsc::Receiver<Bytes>,
     identities: Option<&AgeIdentities>,
     mut sink: Option<File>,
-) -> Result<Facts, UnpackError> {
+) -> Result<CheckedSnapshot, UnpackError> {
     let damaged = |error: io::Error| UnpackError::Damaged(format!("it cannot be decompressed: {error}"));
     let stored =
         MaybeDecryptingReader::new(DownloadReader { chunks, chunk: Bytes::new() }, identities).map_err(|error| {
@@ -247,8 +247,8 @@ impl Read for DownloadReader {
 }
 
 /// Whether a sound snapshot is the one that was described; words if it is not.
-fn compare(facts: &Facts, described: &ManifestSnapshot) -> Result<(), String> {
-    let Facts { size, file_sha256, content } = facts;
+fn compare(facts: &CheckedSnapshot, described: &ManifestSnapshot) -> Result<(), String> {
+    let CheckedSnapshot { size, file_sha256, content } = facts;
     let found = hex::encode(file_sha256);
     if i64::try_from(*size) != Ok(described.size_bytes) || found != described.sha256 {
         return Err(format!(
@@ -256,7 +256,7 @@ fn compare(facts: &Facts, described: &ManifestSnapshot) -> Result<(), String> {
             described.size_bytes, described.sha256
         ));
     }
-    let Content::Verified(database) = content else { return Ok(()) };
+    let ContentCheck::Verified(database) = content else { return Ok(()) };
     let hash = database.content_hash.to_string();
     if described.content_hash.as_ref().is_some_and(|expected| *expected != hash) {
         return Err(format!("its content hash is {hash}, the manifest says {:?}", described.content_hash));

@@ -14,7 +14,7 @@ use lifeboat_etcd::client::MemberClient;
 use lifeboat_etcd::error::EtcdError;
 use lifeboat_etcd::snapshot::{SnapshotRequest, SnapshotStream, open_snapshot};
 use lifeboat_master::host::crash_point::{CrashPoint, crash_point};
-use lifeboat_snapshot::{CheckDepth, Facts, HashKv, HashKvError, Options, SnapshotError, Verifier};
+use lifeboat_snapshot::{CheckDepth, CheckedSnapshot, HashKv, HashKvError, SnapshotError, Verifier, VerifyOptions};
 use lifeboat_storage::{
     ObjectKey, ObjectStore, ObjectUpload, Part, PartReceipt, RetryPolicy, StoreError, retry, retry_through_outage,
 };
@@ -68,7 +68,7 @@ pub struct SnapshotTransfer {
 
 #[derive(Debug)]
 pub struct TransferredSnapshot {
-    pub facts: Facts,
+    pub facts: CheckedSnapshot,
     pub encoded: EncodedArchive,
     /// What members' hashes are computed from, where that was wanted.
     pub hash_kv: Option<Result<HashKv, HashKvError>>,
@@ -326,7 +326,7 @@ impl TransferPipeline {
         let (to_encoder, for_encoder) = mpsc::channel(BATCHES);
         let (seal, trailer) = stream.is_unsealed().then(oneshot::channel).unzip();
         let whole = Arc::clone(&is_whole);
-        let options = Options { level, ..Options::default() };
+        let options = VerifyOptions { level, ..VerifyOptions::default() };
         let verifier = match wants_hash_kv {
             true => Verifier::with_hash_kv(options, Box::new(spool.scratch())),
             false => Verifier::new(options),
@@ -447,7 +447,7 @@ fn verify(
     mut verifier: Verifier,
     seal: Option<oneshot::Sender<Bytes>>,
     is_whole: &AtomicBool,
-) -> Result<(Facts, Result<HashKv, HashKvError>), TransferError> {
+) -> Result<(CheckedSnapshot, Result<HashKv, HashKvError>), TransferError> {
     while let Some(batch) = batches.blocking_recv() {
         for chunk in batch {
             verifier.update(&chunk)?;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use lifeboat_crds::backup::{ArchiveVerification, VerificationLevel};
 use lifeboat_crds::{Reason, TaskError, Time};
-use lifeboat_snapshot::Content;
+use lifeboat_snapshot::ContentCheck;
 
 use super::{ArchiveHandle, ArchiveTaskError};
 use crate::archive::progress::TaskProgress;
@@ -23,8 +23,8 @@ pub async fn verify_archive(
         read_archive(place.store.as_ref(), &key, &manifest, ArchiveReadOptions::default(), progress, &place.cancel)
             .await?;
     let (level, shortfall) = match facts.content {
-        Content::Verified(_) => (VerificationLevel::Content, None),
-        Content::Unverified { reason } => {
+        ContentCheck::Verified(_) => (VerificationLevel::Content, None),
+        ContentCheck::Unverified { reason } => {
             let words =
                 format!("this version cannot check the pages, so reading the archive again would not help: {reason}");
             (VerificationLevel::Checksum, Some(TaskError::new(Reason::NotSupported, words)))

@@ -68,7 +68,7 @@ impl ClusterArchives {
     /// Opens a location.
     pub async fn open(place: &ArchiveLocationArguments, cancel: &CancellationToken) -> Result<Self, ArchiveError> {
         let trusted = place.trust.read()?;
-        let store = place.described()?.open(&place.keys).await?;
+        let store = place.read_location_file()?.open(&place.keys).await?;
         let cluster = match &place.cluster {
             Some(cluster) => known_cluster(store.as_ref(), cluster, cancel).await?,
             None => only_cluster(store.as_ref(), cancel).await?,

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use lifeboat_crds::manifest::Manifest;
 use lifeboat_master::host::dated_name::insert_time;
-use lifeboat_snapshot::Facts;
+use lifeboat_snapshot::CheckedSnapshot;
 use lifeboat_storage::{ObjectKey, ObjectStore, StoreError};
 use tokio_util::sync::CancellationToken;
 
@@ -100,7 +100,7 @@ pub async fn prove_archive(
     manifest: &Manifest,
     wanted: FetchOptions,
     cancel: &CancellationToken,
-) -> Result<Facts, FetchError> {
+) -> Result<CheckedSnapshot, FetchError> {
     let progress = Arc::new(TaskProgress::default());
     let _shown = ProgressDisplay::start(Arc::clone(&progress));
     let FetchOptions { target, identities } = wanted;

@@ -297,7 +297,7 @@ impl LocationFile {
     }
 
     /// What is odd about where it leads, in words: a blank that nobody sees is a part of the name.
-    pub fn doubt(&self) -> Option<String> {
+    pub fn whitespace_warning(&self) -> Option<String> {
         let bucket =
             LocationBucket::of(&self.spec).map(|bucket| (format!("spec.{}.prefix", bucket.field()), bucket.prefix()));
         let directory = self.spec.directory.as_ref();
@@ -363,7 +363,7 @@ impl LocationFile {
     }
 
     /// The same location in files that need nothing else. The first is the location's own.
-    pub fn portable(&self, keys: &StoreKeyArguments) -> Result<Vec<PortableFile>, LocationFileError> {
+    pub fn portable_files(&self, keys: &StoreKeyArguments) -> Result<Vec<PortableFile>, LocationFileError> {
         let Self { path, spec, directory, .. } = self;
         let keys = match LocationBucket::of(spec) {
             Some(bucket) => self.keys(bucket, keys)?,
@@ -565,7 +565,7 @@ mod tests {
             ..StoreKeyArguments::none()
         };
         let copy = tempfile::tempdir().unwrap();
-        for (name, text) in LocationFile::read(&path).unwrap().portable(&from_environment).unwrap() {
+        for (name, text) in LocationFile::read(&path).unwrap().portable_files(&from_environment).unwrap() {
             std::fs::write(copy.path().join(name), text.as_bytes()).unwrap();
         }
         let read = LocationFile::read(&copy.path().join("location.yaml")).unwrap();
@@ -606,10 +606,10 @@ mod tests {
             ("gcs: {bucket: etcd-backups, prefix: prod, credentialsFile: mine}", google, "gs://etcd-backups/prod"),
         ] {
             let (dir, path) = written(&format!("metadata: {{name: offsite}}\nspec: {{{spec}}}"));
-            assert!(LocationFile::read(&path).unwrap().portable(&NO_KEYS).is_err(), "the file is looked at");
+            assert!(LocationFile::read(&path).unwrap().portable_files(&NO_KEYS).is_err(), "the file is looked at");
             std::fs::write(dir.path().join("mine"), keys).unwrap();
             let copy = tempfile::tempdir().unwrap();
-            for (name, text) in LocationFile::read(&path).unwrap().portable(&NO_KEYS).unwrap() {
+            for (name, text) in LocationFile::read(&path).unwrap().portable_files(&NO_KEYS).unwrap() {
                 std::fs::write(copy.path().join(name), text.as_bytes()).unwrap();
             }
             let read = LocationFile::read(&copy.path().join("location.yaml")).unwrap();
@@ -653,7 +653,7 @@ mod tests {
         let (dir, path) = written(&format!("spec: {{s3: {{{s3}}}}}"));
         let error = LocationFile::read(&path).unwrap().open(&NO_KEYS).await.unwrap_err();
         assert!(error.to_string().contains("spec.s3.caBundleFile") && error.exit_code() == 4, "{error}");
-        assert!(LocationFile::read(&path).unwrap().portable(&NO_KEYS).is_err());
+        assert!(LocationFile::read(&path).unwrap().portable_files(&NO_KEYS).is_err());
         std::fs::write(dir.path().join("ca.pem"), "none").unwrap();
         std::fs::write(&path, format!("spec: {{s3: {{{s3}, caBundleFile: ca.pem}}}}")).unwrap();
         let error = LocationFile::read(&path).unwrap().open(&NO_KEYS).await.unwrap_err().to_string();
@@ -741,7 +741,7 @@ mod tests {
                 assert!(read.unwrap_err().to_string().contains("has no key AWS_SECRET_ACCESS_KEY"));
                 continue;
             }
-            let files = read.unwrap().portable(&NO_KEYS).unwrap();
+            let files = read.unwrap().portable_files(&NO_KEYS).unwrap();
             let text = |name: &str| files.iter().find(|(file, _)| *file == name).unwrap().1.to_string();
             assert_eq!(text("keys"), "AWS_ACCESS_KEY_ID=a\nAWS_SECRET_ACCESS_KEY=b\n");
             assert_eq!(text("ca.pem"), "PEM");
@@ -790,7 +790,7 @@ mod tests {
             ("s3: {bucket: etcd-backups, prefix: demo}", None),
         ] {
             let (_dir, path) = written(&format!("spec: {{{spec}}}"));
-            let words = LocationFile::read(&path).unwrap().doubt();
+            let words = LocationFile::read(&path).unwrap().whitespace_warning();
             assert!(words.as_deref().unwrap_or("none").contains(doubt.unwrap_or("none")), "{words:?}");
         }
     }

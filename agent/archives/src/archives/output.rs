@@ -8,7 +8,7 @@ use lifeboat_crds::manifest::Manifest;
 use lifeboat_crds::signing::SignatureState;
 use lifeboat_crds::{BackupId, Quantity};
 use lifeboat_master::host::shell_words::shell_path;
-use lifeboat_snapshot::{Content, Facts};
+use lifeboat_snapshot::{CheckedSnapshot, ContentCheck};
 use serde::Serialize;
 
 use super::cluster_archives::FoundArchive;
@@ -185,12 +185,12 @@ pub fn write_proof(
     out: &mut (dyn Write + Send),
     format: ArchiveOutputFormat,
     FoundManifest { manifest, signature }: &FoundManifest,
-    facts: &Facts,
+    facts: &CheckedSnapshot,
     file: Option<&Path>,
 ) -> io::Result<()> {
     let database = match &facts.content {
-        Content::Verified(database) => Some(database),
-        Content::Unverified { reason: _ } => None,
+        ContentCheck::Verified(database) => Some(database),
+        ContentCheck::Unverified { reason: _ } => None,
     };
     let proof = ArchiveProof {
         backup_id: &manifest.backup_id,

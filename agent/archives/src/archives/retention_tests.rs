@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use lifeboat_crds::manifest::SealedManifest;
-use lifeboat_crds::signing::{Domain, KnownKeys, SigningKey};
+use lifeboat_crds::signing::{KnownKeys, SignatureDomain, SigningKey};
 use lifeboat_storage::{MemoryStore, ObjectKey, ObjectStore, PutMode};
 use serde_json::json;
 
@@ -119,7 +119,7 @@ async fn what_was_altered_or_given_up_is_not_counted() {
             manifest.cluster.uid = "other".into();
         }
         let dir = format!("me/backups/{}", manifest.backup_id);
-        let sealed = SealedManifest::sign(manifest, Domain::MANIFEST, &key).unwrap().to_bytes().unwrap();
+        let sealed = SealedManifest::sign(manifest, SignatureDomain::MANIFEST, &key).unwrap().to_bytes().unwrap();
         let altered = String::from_utf8(sealed.clone()).unwrap().replace("\"3.6.0\"", "\"3.6.1\"").into_bytes();
         put(format!("{dir}/manifest.json"), if day == 4 { altered } else { sealed }).await;
         put(format!("{dir}/snapshot-1-aa.db.zst"), b"x".to_vec()).await;

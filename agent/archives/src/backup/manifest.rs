@@ -10,7 +10,7 @@ use lifeboat_crds::manifest::{
     Manifest, ManifestAlarm, ManifestArchive, ManifestCluster, ManifestMember, ManifestSnapshot, ManifestVerification,
 };
 use lifeboat_etcd::status::{EtcdAlarm, Member, MemberStatus};
-use lifeboat_snapshot::{Content, Database, Facts};
+use lifeboat_snapshot::{CheckedSnapshot, ContentCheck, SnapshotDatabase};
 
 use super::proof::BackupProof;
 use super::{BackupAttempt, BackupRunner, BackupSourceConnection};
@@ -25,7 +25,7 @@ pub struct ManifestInput<'m> {
     pub order: &'m BackupAttempt,
     pub source: &'m BackupSourceConnection,
     /// The snapshot.
-    pub facts: &'m Facts,
+    pub facts: &'m CheckedSnapshot,
     pub encoded: EncodedArchive,
     /// What was proven of it.
     pub proof: &'m BackupProof,
@@ -70,10 +70,10 @@ pub fn build_manifest(made: &ManifestInput<'_>) -> Manifest {
     }
 }
 
-fn manifest_snapshot(made: &ManifestInput<'_>, database: Option<&Database>) -> ManifestSnapshot {
+fn manifest_snapshot(made: &ManifestInput<'_>, database: Option<&SnapshotDatabase>) -> ManifestSnapshot {
     let ManifestInput { runner, order, source, facts, encoded: _, proof: _, recipients: _, data: _, begun: _, now: _ } =
         made;
-    let Facts { size, file_sha256, content: _ } = facts;
+    let CheckedSnapshot { size, file_sha256, content: _ } = facts;
     let revision = database.map(|database| database.revision);
     ManifestSnapshot {
         node_name: runner.node.clone(),
@@ -105,10 +105,10 @@ fn manifest_alarm(alarm: &EtcdAlarm) -> ManifestAlarm {
     ManifestAlarm { kind: alarm.kind.clone(), member_id }
 }
 
-fn database(content: &Content) -> Option<&Database> {
+fn database(content: &ContentCheck) -> Option<&SnapshotDatabase> {
     match content {
-        Content::Verified(database) => Some(database),
-        Content::Unverified { reason: _ } => None,
+        ContentCheck::Verified(database) => Some(database),
+        ContentCheck::Unverified { reason: _ } => None,
     }
 }
 

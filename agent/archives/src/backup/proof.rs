@@ -8,7 +8,7 @@ use std::sync::Arc;
 use lifeboat_crds::backup::VerificationLevel;
 use lifeboat_crds::manifest::Manifest;
 use lifeboat_crds::{Reason, TaskError};
-use lifeboat_snapshot::{Content, Facts, HashKv, HashKvError};
+use lifeboat_snapshot::{CheckedSnapshot, ContentCheck, HashKv, HashKvError};
 use lifeboat_storage::{ObjectKey, ObjectStore};
 use tokio::sync::Semaphore;
 
@@ -24,7 +24,7 @@ use crate::archive::read::{ArchiveReadError, ArchiveReadOptions, read_archive};
 pub struct BackupProof {
     /// The level reached.
     pub level: VerificationLevel,
-    pub content: Content,
+    pub content: ContentCheck,
     /// Why the level asked for was not reached.
     pub shortfall: Option<TaskError>,
     /// Other members that were found to hold the same.
@@ -33,10 +33,10 @@ pub struct BackupProof {
 
 impl BackupProof {
     /// What the stream alone proves.
-    pub fn of_stream(facts: &Facts) -> Self {
+    pub fn of_stream(facts: &CheckedSnapshot) -> Self {
         let level = match &facts.content {
-            Content::Verified(_) => VerificationLevel::Content,
-            Content::Unverified { reason: _ } => VerificationLevel::Checksum,
+            ContentCheck::Verified(_) => VerificationLevel::Content,
+            ContentCheck::Unverified { reason: _ } => VerificationLevel::Checksum,
         };
         Self { level, content: facts.content.clone(), shortfall: None, agreeing: Vec::new() }
     }
@@ -64,7 +64,7 @@ pub async fn prove_content(
     archive: &UnpublishedArchive<'_>,
     bounds: BackupBounds<'_>,
 ) -> Result<BackupProof, BackupError> {
-    let Content::Unverified { reason } = proof.content else { return Ok(proof) };
+    let ContentCheck::Unverified { reason } = proof.content else { return Ok(proof) };
     let UnpublishedArchive { store, key, manifest, progress, reading } = archive;
     if !manifest.archive.recipients.is_empty() {
         let words =
@@ -80,10 +80,10 @@ pub async fn prove_content(
         read_archive(*store, key, manifest, ArchiveReadOptions::default(), progress, bounds.cancel).await
     };
     match tokio::time::timeout_at(bounds.until(), read).await {
-        Ok(Ok(Facts { content: content @ Content::Verified(_), size: _, file_sha256: _ })) => {
+        Ok(Ok(CheckedSnapshot { content: content @ ContentCheck::Verified(_), size: _, file_sha256: _ })) => {
             Ok(BackupProof { level: VerificationLevel::Content, content, shortfall: None, agreeing: Vec::new() })
         }
-        Ok(Ok(Facts { content: Content::Unverified { reason }, size: _, file_sha256: _ })) => {
+        Ok(Ok(CheckedSnapshot { content: ContentCheck::Unverified { reason }, size: _, file_sha256: _ })) => {
             Ok(proof.short(Reason::VerificationFailed, format!("{reason}, also when it was read back")))
         }
         // It lies in the store as it was sent, so far as the store's own checksums tell.

@@ -9,12 +9,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use lifeboat_crds::manifest::{Manifest, SealedManifest};
-use lifeboat_crds::signing::{Domain, SignatureState};
+use lifeboat_crds::signing::{SignatureDomain, SignatureState};
 use lifeboat_crds::{BackupId, layout};
 use lifeboat_master::host::crash_point::{CrashPoint, crash_point};
 use lifeboat_master::host::keys::HostKeys;
 use lifeboat_storage::{
-    Creation, ErrorClass, ListedObject, ObjectKey, ObjectStore, PutMode, RetryPolicy, StoreError, create_once,
+    CreateOutcome, ErrorClass, ListedObject, ObjectKey, ObjectStore, PutMode, RetryPolicy, StoreError, create_once,
     retry as ask_store,
 };
 use tokio_util::sync::CancellationToken;
@@ -112,7 +112,7 @@ impl<'s> BackupPublisher<'s> {
         let doubt = UncertainWrite::default();
         let created = || doubt.note(create_once(self.store.as_ref(), &key, bytes.clone()));
         match self.ask("writing the manifest", created).await {
-            Ok(Creation::Created(_) | Creation::AlreadySame) | Err(StoreError::AlreadyExists { .. }) => {}
+            Ok(CreateOutcome::Created(_) | CreateOutcome::AlreadySame) | Err(StoreError::AlreadyExists { .. }) => {}
             Err(error) => return Err(self.unpublished(&manifest, error, &doubt).await),
         }
         crash_point(CrashPoint::ManifestIsWritten);
@@ -214,7 +214,7 @@ impl<'s> BackupPublisher<'s> {
     /// Signed, where there is a key: a backup that nobody can vouch for is better than none.
     fn seal(&self, manifest: Manifest) -> Result<SealedManifest, BackupError> {
         match &self.keys.signer {
-            Some(key) => Ok(SealedManifest::sign(manifest, Domain::MANIFEST, key)?),
+            Some(key) => Ok(SealedManifest::sign(manifest, SignatureDomain::MANIFEST, key)?),
             None => {
                 tracing::error!(
                     backup = %self.backup,

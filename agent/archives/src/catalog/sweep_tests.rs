@@ -1,6 +1,6 @@
 use bytes::Bytes;
 use lifeboat_crds::document::Envelope;
-use lifeboat_crds::signing::{Domain, SigningKey};
+use lifeboat_crds::signing::{SignatureDomain, SigningKey};
 use lifeboat_storage::{MemoryStore, PutMode};
 use serde_json::json;
 
@@ -247,7 +247,7 @@ async fn no_data_goes_by_a_manifest_that_is_not_to_be_believed() {
     let key = SigningKey::from_seed([1; 32]);
     let mut known = KnownKeys::default();
     known.insert(key.public());
-    let sealed = Envelope::sign(payload_of("me", ID, "snapshot-1-aa.db.zst"), Domain::MANIFEST, &key).unwrap();
+    let sealed = Envelope::sign(payload_of("me", ID, "snapshot-1-aa.db.zst"), SignatureDomain::MANIFEST, &key).unwrap();
     let sealed = String::from_utf8(sealed.to_bytes().unwrap()).unwrap();
     let altered = sealed.replace("snapshot-1-aa", "snapshot-2-bb");
     for (case, manifest, removed) in [

@@ -11,12 +11,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use jiff::{SignedDuration, Timestamp};
 use lifeboat_crds::document::DocumentError;
-use lifeboat_crds::location::{MOST_OWNERS, Owner};
+use lifeboat_crds::location::{LocationOwner, MOST_OWNERS};
 use lifeboat_crds::marker::{OwnerDocument, OwnerRecord, RebuildRecord, TakenOver};
 use lifeboat_crds::{EtcdMember, Reason, label, layout};
 use lifeboat_master::host::identity::HostId;
 use lifeboat_master::kubeadm::master::WIPE_MASTER;
-use lifeboat_storage::{Creation, ObjectKey, ObjectStore, PutMode, RetryPolicy, StoreError, create_once, retry};
+use lifeboat_storage::{CreateOutcome, ObjectKey, ObjectStore, PutMode, RetryPolicy, StoreError, create_once, retry};
 use tokio_util::sync::CancellationToken;
 
 use super::store_reason;
@@ -72,7 +72,7 @@ pub struct ForeignOwner {
     /// `owner.json`.
     pub uri: String,
     /// Who owns it.
-    pub owner: Owner,
+    pub owner: LocationOwner,
     pub me: HostId,
     pub cluster: String,
     /// The annotation, where it was set to something else.
@@ -100,7 +100,7 @@ impl OwnershipError {
 
 impl fmt::Display for ForeignOwner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { uri, owner: Owner { uid: _, hosts }, me, cluster, asked, is_replaced, undo } = self;
+        let Self { uri, owner: LocationOwner { uid: _, hosts }, me, cluster, asked, is_replaced, undo } = self;
         let annotation = label::TAKE_OVER;
         if let Some(undo) = undo.as_ref().filter(|_| *is_replaced) {
             return write!(
@@ -209,7 +209,7 @@ impl OwnershipChecker<'_> {
         rebuild.replaced_hosts.retain(|host| *host != me);
         rebuild.replaced_hosts.sort();
         rebuild.replaced_hosts.dedup();
-        let owner = Owner { uid: self.cluster.to_owned(), hosts: vec![me.clone()] };
+        let owner = LocationOwner { uid: self.cluster.to_owned(), hosts: vec![me.clone()] };
         let taken_over = Some(TakenOver { by: me, time: now, rebuild: Some(rebuild) });
         self.replace(OwnerRecord { owner, taken_over }).await?;
         self.check().await
@@ -256,7 +256,9 @@ impl OwnershipChecker<'_> {
         let creation = || create_once(self.store, &key, bytes.clone());
         match retry("creating owner.json", policy, self.cancel, creation).await {
             // Whoever was first, it is read back.
-            Ok(Creation::Created(_) | Creation::AlreadySame) | Err(StoreError::AlreadyExists { .. }) => Ok(()),
+            Ok(CreateOutcome::Created(_) | CreateOutcome::AlreadySame) | Err(StoreError::AlreadyExists { .. }) => {
+                Ok(())
+            }
             Err(error) => Err(error.into()),
         }
     }
@@ -311,7 +313,7 @@ fn plan_ownership(
     now: Timestamp,
 ) -> OwnershipPlan {
     let OwnershipClaim { masters, take_over } = claim;
-    let own = |hosts: Vec<String>| Owner { uid: cluster.to_owned(), hosts };
+    let own = |hosts: Vec<String>| LocationOwner { uid: cluster.to_owned(), hosts };
     let Some(record) = found else {
         // Of nobody else: others are added by an owner, which this host is only once it has been read back.
         return OwnershipPlan::Create(OwnerRecord { owner: own(vec![me.to_string()]), taken_over: None });
@@ -342,7 +344,7 @@ fn undo_value(record: &OwnerRecord) -> Option<String> {
     Some(format!("undo-rebuild-{}", taken.time.strftime("%Y%m%dT%H%M%SZ")))
 }
 
-fn is_among(owner: &Owner, cluster: &str, me: &HostId) -> bool {
+fn is_among(owner: &LocationOwner, cluster: &str, me: &HostId) -> bool {
     owner.uid == cluster && owner.hosts.iter().any(|host| host == me.as_str())
 }
 

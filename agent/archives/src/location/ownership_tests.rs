@@ -18,7 +18,7 @@ fn at(second: i64) -> Timestamp {
 }
 
 fn record(hosts: &str) -> OwnerRecord {
-    OwnerRecord { owner: Owner { uid: UID.into(), hosts: hosts.chars().map(id).collect() }, taken_over: None }
+    OwnerRecord { owner: LocationOwner { uid: UID.into(), hosts: hosts.chars().map(id).collect() }, taken_over: None }
 }
 
 fn claim(masters: &str, take_over: Option<&str>) -> OwnershipClaim {
@@ -35,7 +35,8 @@ fn who_may_write_follows_from_the_record_the_masters_and_the_annotation() {
         taken_over: Some(TakenOver { by: id('a'), time: at(0), rebuild: None }),
         ..record(hosts)
     };
-    let other_uid = OwnerRecord { owner: Owner { uid: "other".into(), hosts: vec![id('a')] }, taken_over: None };
+    let other_uid =
+        OwnerRecord { owner: LocationOwner { uid: "other".into(), hosts: vec![id('a')] }, taken_over: None };
     let cases = [
         ("nobody's, other masters known", None, claim("ab", None), OwnershipPlan::Create(record("a"))),
         ("nobody's, take-over asked", None, claim("ab", Some(UID)), OwnershipPlan::Create(record("a"))),

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use lifeboat_crds::manifest::{Manifest, ManifestAlarm};
-use lifeboat_snapshot::{Database, RaisedAlarm};
+use lifeboat_snapshot::{RaisedAlarm, SnapshotDatabase};
 
 /// The alarms in a snapshot, as a manifest names them.
-pub fn alarms_in(database: &Database) -> Vec<ManifestAlarm> {
+pub fn alarms_in(database: &SnapshotDatabase) -> Vec<ManifestAlarm> {
     let alarms = database.raised_alarms.iter().map(|RaisedAlarm { member_id, kind }| ManifestAlarm {
         kind: kind.to_string(),
         member_id: (*member_id != 0).then(|| format!("{member_id:016x}")),
@@ -32,7 +32,7 @@ pub fn alarm_warning(manifest: &Manifest) -> Option<String> {
 }
 
 /// The same of a file, which does not tell from which member it was taken.
-pub fn file_alarm_warning(database: &Database) -> Option<String> {
+pub fn file_alarm_warning(database: &SnapshotDatabase) -> Option<String> {
     let is = |id: u64, text: &str| format!("{id:016x}") == text;
     let name_of = |id: &str| Some(database.members.iter().find(|member| is(member.id, id))?.name.clone());
     words(&alarms_in(database), name_of, None)

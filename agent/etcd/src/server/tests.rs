@@ -159,7 +159,7 @@ async fn a_file_that_etcd_does_not_hold_is_not_read() {
     let size = snapshot.size;
     let bytes = rest(&mut snapshot).await.unwrap();
     assert_eq!(bytes.len() as u64, size);
-    lifeboat_snapshot::verify_reader(&bytes[..], lifeboat_snapshot::Options::default()).unwrap();
+    lifeboat_snapshot::verify_reader(&bytes[..], lifeboat_snapshot::VerifyOptions::default()).unwrap();
 }
 
 #[tokio::test]

@@ -8,8 +8,8 @@ mod world;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lifeboat_crds::journal::{Record, StoppedProgram};
-use lifeboat_crds::mark::{Outcome, Reason, Verdict, decision_key, outcome_key};
+use lifeboat_crds::journal::{JournalRecord, StoppedProgram};
+use lifeboat_crds::mark::{Outcome, Reason, RestoreVerdict, decision_key, outcome_key};
 use lifeboat_crds::order::OrderedMember;
 use lifeboat_protocol::ProtocolPhase;
 use lifeboat_protocol::next_step::{Effect, EtcdClients};
@@ -208,7 +208,7 @@ async fn a_store_that_is_away_for_good_before_anything_stopped_puts_all_back_by_
         later.store.set_down(false);
     });
     assert_eq!(world.check(&world.run_all(&id).await), Outcome::RolledBack);
-    assert!(world.masters().iter().all(|master| !has_recorded(master, &Record::IntendQuiesced)));
+    assert!(world.masters().iter().all(|master| !has_recorded(master, &JournalRecord::IntendQuiesced)));
 }
 
 #[tokio::test(start_paused = true)]
@@ -238,13 +238,13 @@ async fn a_store_that_is_read_and_takes_no_writes_keeps_nobody_from_giving_up_in
     let id = world.order_and_seal().await;
     let (running, ran) = (Arc::clone(&world), id.clone());
     let ended = tokio::spawn(async move { running.run_all(&ran).await });
-    until(&world, "staged data", |master| has_recorded(master, &Record::Staged)).await;
+    until(&world, "staged data", |master| has_recorded(master, &JournalRecord::Staged)).await;
     // What they have staged is shown, and not yet renewed as a sign of life.
     tokio::time::sleep(Duration::from_millis(500)).await;
     world.store.set_read_only(true);
     // The order gives an hour to stage.
     tokio::time::sleep(Duration::from_secs(3700)).await;
-    let late = Record::Left { reason: Reason::DeadlineExceeded };
+    let late = JournalRecord::Left { reason: Reason::DeadlineExceeded };
     assert!(world.masters().iter().all(|master| has_recorded(master, &late)), "{}", world.story());
     world.store.set_read_only(false);
     assert_eq!(world.check(&ended.await.unwrap()), Outcome::RolledBack);
@@ -267,7 +267,7 @@ async fn in_doubt_a_store_that_hangs_keeps_nobody_from_its_own_safety_and_from_s
     let id = world.order_and_seal().await;
     let (running, ran) = (Arc::clone(&world), id.clone());
     let ended = tokio::spawn(async move { running.run_all(&ran).await });
-    let doubts = |master: &world::SimulatedMaster| has_recorded(master, &Record::IntendVerified);
+    let doubts = |master: &world::SimulatedMaster| has_recorded(master, &JournalRecord::IntendVerified);
     let index = until(&world, "doubt", doubts).await;
     world.store.set_hanging(true);
     // An API server comes up by itself beside undecided data.
@@ -287,7 +287,8 @@ async fn a_store_that_hangs_hardly_lengthens_the_way_back() {
     world.masters()[0].never = Some(Effect::StartAlone { clients: EtcdClients::Configured });
     let (running, ran) = (Arc::clone(&world), id.clone());
     let ended = tokio::spawn(async move { running.run_all(&ran).await });
-    let left = |master: &world::SimulatedMaster| has_recorded(master, &Record::Left { reason: Reason::StepFailed });
+    let left =
+        |master: &world::SimulatedMaster| has_recorded(master, &JournalRecord::Left { reason: Reason::StepFailed });
     let index = until(&world, "a master on its way back", left).await;
     world.store.set_hanging(true);
     let begun = tokio::time::Instant::now();
@@ -309,7 +310,7 @@ async fn old_data_that_cannot_run_keeps_neither_this_restore_from_its_end_nor_th
     assert_eq!(world.run_all(&id).await, [Outcome::RolledBack; 2]);
     assert!(begun.elapsed() < Duration::from_secs(300), "{:?}", begun.elapsed());
     assert!(
-        has_recorded(&world.masters()[0], &Record::LeftDown { program: StoppedProgram::Etcd }),
+        has_recorded(&world.masters()[0], &JournalRecord::LeftDown { program: StoppedProgram::Etcd }),
         "{}",
         world.story()
     );
@@ -351,7 +352,7 @@ async fn time_that_passed_before_a_kill_counts_for_the_deadline() {
         tokio::time::sleep(Duration::from_secs(30)).await;
     }
     tokio::time::sleep(Duration::from_secs(1500)).await;
-    assert!(has_recorded(&world.masters()[0], &Record::Left { reason: Reason::DeadlineExceeded }));
+    assert!(has_recorded(&world.masters()[0], &JournalRecord::Left { reason: Reason::DeadlineExceeded }));
     assert!(begun.elapsed() < Duration::from_secs(4600));
     waiting.abort();
 }
@@ -371,5 +372,5 @@ async fn a_forged_decision_is_ignored_and_told() {
     assert_eq!(world.check(&world.run_all(&id).await), Outcome::Committed);
     let told = world.masters()[0].told.clone();
     assert!(told.iter().any(|line| line.starts_with("ignored: decision.json")));
-    assert_eq!(decision(&world, &id).await["payload"]["verdict"], Verdict::Commit.to_string());
+    assert_eq!(decision(&world, &id).await["payload"]["verdict"], RestoreVerdict::Commit.to_string());
 }

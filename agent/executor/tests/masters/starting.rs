@@ -249,7 +249,7 @@ async fn orders_are_read_with_their_decisions_and_what_proves_nothing_is_told_ap
     assert_eq!(proofs(&mut orders, PLACE, &joined).await, [OrderProof::Authentic(None)]);
     assert_eq!(proofs(&mut orders, PLACE, &NoKeys).await, [OrderProof::Unknown], "its decision could be anybody's");
     world.check(&world.run_all(&id).await);
-    let committed = [OrderProof::Authentic(Some(lifeboat_crds::mark::Verdict::Commit))];
+    let committed = [OrderProof::Authentic(Some(lifeboat_crds::mark::RestoreVerdict::Commit))];
     assert_eq!(proofs(&mut orders, PLACE, &joined).await, committed);
     assert_eq!(proofs(&mut orders, PLACE, &NoKeys).await, committed, "what was decided stays so");
     // Copied below the name of another cluster, it is none of that one's.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use lifeboat_crds::NodeName;
-use lifeboat_crds::journal::{Inodes, Record};
+use lifeboat_crds::journal::{ExchangedInodes, JournalRecord};
 use lifeboat_crds::mac::RestoreKey;
 use lifeboat_crds::mark::{Outcome, ServedFacts};
 use lifeboat_crds::order::{EtcdClusterId, Order, OrderDigest, OrderedMember, RestoreId};
@@ -30,7 +30,7 @@ pub const OLD: EtcdClusterId = EtcdClusterId(0xabc);
 pub const NEW: EtcdClusterId = EtcdClusterId(0xdef);
 pub const BUMP_TO: i64 = 1_000_000_007;
 pub const PLACE: &str = "uid";
-const INODES: Inodes = Inodes { old_member: 1, new_member: 2, wal: None };
+const INODES: ExchangedInodes = ExchangedInodes { old_member: 1, new_member: 2, wal: None };
 /// Longer than any deadline of the orders here.
 const PATIENCE: Duration = Duration::from_secs(7200);
 
@@ -489,6 +489,6 @@ pub fn phase_on(lifeboat: &Path, id: &RestoreId) -> ProtocolPhase {
 }
 
 /// Whether a record was told.
-pub fn has_recorded(master: &SimulatedMaster, record: &Record) -> bool {
+pub fn has_recorded(master: &SimulatedMaster, record: &JournalRecord) -> bool {
     master.told.contains(&format!("journal: {record:?}"))
 }

@@ -8,7 +8,7 @@ use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-use lifeboat_protocol::next::EtcdClients;
+use lifeboat_protocol::next_step::EtcdClients;
 use rustix::fs::{IFlags, ioctl_getflags};
 use serde::{Deserialize, Serialize};
 

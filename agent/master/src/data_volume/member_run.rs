@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use jiff::Timestamp;
-use lifeboat_crds::journal::{Entry, JOURNAL_FORMAT, Journal, JournalError, MemberRecord, encode};
+use lifeboat_crds::journal::{JOURNAL_FORMAT, Journal, JournalEntry, JournalError, MemberRecord, encode};
 use lifeboat_crds::mark::Outcome;
 use lifeboat_crds::order::RestoreId;
 use lifeboat_crds::restore::MemberEnd;
 use lifeboat_executor::read_journal;
-use lifeboat_protocol::member::MemberLedger;
+use lifeboat_protocol::member::MemberJournalSummary;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -167,20 +167,25 @@ impl MemberRunDirectory {
     }
 
     /// How far it is, by its journal; as at the beginning where that cannot be read.
-    pub fn ledger(&self) -> MemberLedger {
+    pub fn ledger(&self) -> MemberJournalSummary {
         match read_journal::<MemberRecord>(&self.journal()) {
             Ok(Some(Ok(Journal::Entries { entries, good: _ }))) => summarize_journal(&entries),
             Ok(Some(Ok(Journal::EndedElsewhere { restore_id: _, outcome }))) => {
-                MemberLedger::default().with(MemberRecord::Ended { outcome })
+                MemberJournalSummary::default().with(MemberRecord::Ended { outcome })
             }
-            Ok(Some(Err(_)) | None) | Err(_) => MemberLedger::default(),
+            Ok(Some(Err(_)) | None) | Err(_) => MemberJournalSummary::default(),
         }
     }
 }
 
 pub fn journal_of<R: Clone + Serialize>(records: &[R]) -> Result<Vec<u8>, JournalError> {
     let entry = |(sequence, record): (usize, &R)| {
-        encode(&Entry { format: JOURNAL_FORMAT, sequence: sequence as u64, elapsed_millis: 0, record: record.clone() })
+        encode(&JournalEntry {
+            format: JOURNAL_FORMAT,
+            sequence: sequence as u64,
+            elapsed_millis: 0,
+            record: record.clone(),
+        })
     };
     let lines: Vec<Vec<u8>> = records.iter().enumerate().map(entry).collect::<Result<_, _>>()?;
     Ok(lines.concat())
@@ -190,11 +195,11 @@ fn read_document<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, DataVolu
     read_json(path).map_err(DataVolumeError::disk("read", path))
 }
 
-pub fn summarize_journal(entries: &[Entry<MemberRecord>]) -> MemberLedger {
-    entries.iter().fold(MemberLedger::default(), |ledger, entry| ledger.with(entry.record))
+pub fn summarize_journal(entries: &[JournalEntry<MemberRecord>]) -> MemberJournalSummary {
+    entries.iter().fold(MemberJournalSummary::default(), |ledger, entry| ledger.with(entry.record))
 }
 
-pub const fn step_of(ledger: &MemberLedger) -> &'static str {
+pub const fn step_of(ledger: &MemberJournalSummary) -> &'static str {
     match (ledger.ended, ledger.begun) {
         (Some(Outcome::RolledBack), _) => "RolledBack",
         (Some(Outcome::Committed), _) => "6/6 Complete",
@@ -294,7 +299,7 @@ mod tests {
             MemberRecord::Rejoined,
             MemberRecord::Ended { outcome: Outcome::Committed },
         ];
-        let mut ledger = MemberLedger::default();
+        let mut ledger = MemberJournalSummary::default();
         let mut steps = vec![step_of(&ledger)];
         for record in records {
             ledger = ledger.with(record);

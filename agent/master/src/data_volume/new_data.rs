@@ -31,7 +31,7 @@ impl DataOwner {
         Ok(Self { uid: metadata.uid(), gid: metadata.gid() })
     }
 
-    pub fn give(self, path: &Path) -> Result<(), DataVolumeError> {
+    pub fn apply_to(self, path: &Path) -> Result<(), DataVolumeError> {
         std::os::unix::fs::lchown(path, Some(self.uid), Some(self.gid))
             .map_err(DataVolumeError::disk("given its owner", path))
     }

@@ -77,7 +77,7 @@ impl GuardDirectory {
         self.read(WANTED)
     }
 
-    pub fn want(&self, wanted: &GuardRequest) -> Result<(), FileWriteError> {
+    pub fn write_request(&self, wanted: &GuardRequest) -> Result<(), FileWriteError> {
         if matches!(self.wanted(), Ok(Some(found)) if found == *wanted) { Ok(()) } else { self.write(WANTED, wanted) }
     }
 
@@ -85,7 +85,7 @@ impl GuardDirectory {
     pub fn release(&self) -> io::Result<()> {
         match self.wanted()? {
             Some(GuardRequest { cluster, by: GuardRequester::Agent }) => {
-                self.want(&GuardRequest { cluster, by: GuardRequester::Nobody }).map_err(io::Error::other)
+                self.write_request(&GuardRequest { cluster, by: GuardRequester::Nobody }).map_err(io::Error::other)
             }
             Some(GuardRequest { cluster: _, by: GuardRequester::Hand | GuardRequester::Nobody }) | None => Ok(()),
         }

@@ -8,8 +8,8 @@ use super::world::cluster::ModelWorld;
 use super::world::fault::FAULTS;
 use super::world::model::RestoreModel;
 use super::world::setting::{ModelSetting, NODES};
-use lifeboat_crds::journal::Record;
-use lifeboat_crds::mark::Verdict;
+use lifeboat_crds::journal::JournalRecord;
+use lifeboat_crds::mark::RestoreVerdict;
 use lifeboat_protocol::observed::ControlPlane;
 use lifeboat_protocol::{NextStep, WaitReason};
 use serde::Deserialize;
@@ -121,7 +121,7 @@ impl ScenarioPlayer {
             let moved = self.play_round();
             idle = if moved { 0 } else { idle + 1 };
             if self.world.is_well_ended(&self.restore.setting) && events.peek().is_none() {
-                return Ok(if self.world.ended_by(&self.restore.setting) == Some(Verdict::Commit) {
+                return Ok(if self.world.ended_by(&self.restore.setting) == Some(RestoreVerdict::Commit) {
                     ScenarioEnding::Committed
                 } else {
                     ScenarioEnding::RolledBack
@@ -295,8 +295,8 @@ impl ScenarioPlayer {
             ["order", "is", "deleted"] => WorldAction::LoseOrder,
             ["order", "is", "put", "back"] => WorldAction::PutOrderBack,
             ["decide", "by", "hand"] => WorldAction::AskByHand,
-            ["Commit", "lands"] => WorldAction::LandDecision(Verdict::Commit),
-            ["Rollback", "lands"] => WorldAction::LandDecision(Verdict::Rollback),
+            ["Commit", "lands"] => WorldAction::LandDecision(RestoreVerdict::Commit),
+            ["Rollback", "lands"] => WorldAction::LandDecision(RestoreVerdict::Rollback),
             ["next", "write", "errs", "on", name] => {
                 self.next_write_errs[node_number(name)?] = true;
                 return Ok(());
@@ -323,12 +323,14 @@ fn clip(words: &str) -> String {
 
 fn words_of(next: &NextStep) -> String {
     match next {
-        NextStep::Record(Record::Left { reason }) => format!("journal: Left ({reason})"),
-        NextStep::Record(Record::Learned { verdict, from }) => format!("journal: Learned {verdict} from {from:?}"),
-        NextStep::Record(Record::Attempted { verdict, reason }) => {
+        NextStep::Record(JournalRecord::Left { reason }) => format!("journal: Left ({reason})"),
+        NextStep::Record(JournalRecord::Learned { verdict, from }) => {
+            format!("journal: Learned {verdict} from {from:?}")
+        }
+        NextStep::Record(JournalRecord::Attempted { verdict, reason }) => {
             format!("journal: Attempted {verdict} ({reason})")
         }
-        NextStep::Record(Record::Ended { restore_id: _, outcome }) => format!("journal: Ended, {outcome:?}"),
+        NextStep::Record(JournalRecord::Ended { restore_id: _, outcome }) => format!("journal: Ended, {outcome:?}"),
         NextStep::Record(record) => {
             let name = format!("{record:?}");
             format!("journal: {}", name.split([' ', '{']).next().unwrap_or_default())

@@ -1,6 +1,6 @@
 //! What can happen: by itself, by humans, by fault.
 
-use lifeboat_crds::mark::{MarkStep, Verdict};
+use lifeboat_crds::mark::{MarkStep, RestoreVerdict};
 use lifeboat_protocol::journal_summary::ProtocolPhase;
 use lifeboat_protocol::observed::MarkFreshness;
 
@@ -42,7 +42,7 @@ pub enum WorldAction {
     PublishAndErr(u8),
     PublishRefused(u8),
     LandMark,
-    LandDecision(Verdict),
+    LandDecision(RestoreVerdict),
     PowerOff(u8),
     KillExecutor(u8),
     Boot(u8),
@@ -107,7 +107,7 @@ impl RestoreModel {
         } else if !node.up {
             actions.push(WorldAction::Boot(index));
         }
-        let may_release = node.ledger.phase() == ProtocolPhase::Obeying(Verdict::Commit) && !node.release;
+        let may_release = node.ledger.phase() == ProtocolPhase::Obeying(RestoreVerdict::Commit) && !node.release;
         if may_release && self.setting.terms[usize::from(index).min(self.setting.members - 1)].hold_before_release {
             actions.push(WorldAction::Release(index));
         }
@@ -206,8 +206,8 @@ impl RestoreModel {
         let flying = &world.bucket.flying;
         let lands = [
             (flying.mark.is_some(), WorldAction::LandMark),
-            (flying.commit, WorldAction::LandDecision(Verdict::Commit)),
-            (flying.rollback, WorldAction::LandDecision(Verdict::Rollback)),
+            (flying.commit, WorldAction::LandDecision(RestoreVerdict::Commit)),
+            (flying.rollback, WorldAction::LandDecision(RestoreVerdict::Rollback)),
             (flying.orders[0], WorldAction::LandOrder(0)),
             (flying.orders[1], WorldAction::LandOrder(1)),
             (flying.slot.is_some(), WorldAction::LandSlot),

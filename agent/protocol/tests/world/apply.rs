@@ -1,6 +1,6 @@
 //! What an action does to the world.
 
-use lifeboat_crds::mark::{MarkStep, Verdict};
+use lifeboat_crds::mark::{MarkStep, RestoreVerdict};
 use lifeboat_protocol::NextStep;
 use lifeboat_protocol::journal_summary::{JournalSummary, ProtocolPhase};
 use lifeboat_protocol::observed::{ControlPlane, EtcdState, MarkFreshness};
@@ -84,8 +84,8 @@ impl RestoreModel {
             WorldAction::LandDecision(verdict) => {
                 let flying = &mut world.bucket.flying;
                 let flies = match verdict {
-                    Verdict::Commit => std::mem::take(&mut flying.commit),
-                    Verdict::Rollback => std::mem::take(&mut flying.rollback),
+                    RestoreVerdict::Commit => std::mem::take(&mut flying.commit),
+                    RestoreVerdict::Rollback => std::mem::take(&mut flying.rollback),
                 };
                 if flies {
                     world.decide(verdict);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::cluster::ModelWorld;
 use super::model::RestoreModel;
 use super::setting::NODES;
-use lifeboat_crds::journal::Record;
+use lifeboat_crds::journal::JournalRecord;
 use lifeboat_crds::mark::Reason;
 use lifeboat_protocol::journal_summary::{JournalSummary, ProtocolPhase};
 use lifeboat_protocol::next_step::{Effect, EtcdClients, WaitReason};
@@ -70,24 +70,27 @@ impl RestoreModel {
                 Some(BrokenVariant::KeepsTimeFirst),
                 NextStep::Carry(_) | NextStep::Wait(_) | NextStep::Propose { verdict: _, reason: _ },
             ) if is_time_due(&world.observe(&self.setting, index, &ledger, &marks, late)) => {
-                decision.next = NextStep::Record(Record::Waited);
+                decision.next = NextStep::Record(JournalRecord::Waited);
             }
-            (Some(BrokenVariant::WaitsForTheRotten), NextStep::Record(Record::GivenBack)) => {
+            (Some(BrokenVariant::WaitsForTheRotten), NextStep::Record(JournalRecord::GivenBack)) => {
                 decision.next = NextStep::Carry(Effect::StartAll);
             }
             (Some(BrokenVariant::LeavesInDoubt), NextStep::Wait(_))
                 if late && ledger.phase() == ProtocolPhase::InDoubt =>
             {
-                decision.next = NextStep::Record(Record::Left { reason: Reason::DeadlineExceeded });
+                decision.next = NextStep::Record(JournalRecord::Left { reason: Reason::DeadlineExceeded });
             }
             (
                 Some(BrokenVariant::ObeysBeforeJournal),
-                NextStep::Record(record @ Record::Learned { verdict: _, from: _ }),
+                NextStep::Record(record @ JournalRecord::Learned { verdict: _, from: _ }),
             ) => {
                 let virtual_ledger = JournalSummary { obeys: true, ..ledger.with(record, Duration::ZERO) };
                 return (decide_by(&virtual_ledger), virtual_ledger);
             }
-            (Some(BrokenVariant::AttemptNotJournaled), NextStep::Record(Record::Attempted { verdict, reason })) => {
+            (
+                Some(BrokenVariant::AttemptNotJournaled),
+                NextStep::Record(JournalRecord::Attempted { verdict, reason }),
+            ) => {
                 decision.next = NextStep::Propose { verdict: *verdict, reason: *reason };
             }
             (Some(BrokenVariant::OpenWhileUndecided), NextStep::Carry(Effect::StartAlone { clients: _ })) => {

@@ -1,6 +1,6 @@
 //! What counts as a breach, and what as a good end.
 
-use lifeboat_crds::mark::{Outcome, Verdict};
+use lifeboat_crds::mark::{Outcome, RestoreVerdict};
 use lifeboat_protocol::next_step::DataSide;
 use lifeboat_protocol::observed::{ControlPlane, EtcdState};
 
@@ -35,10 +35,11 @@ impl ModelWorld {
         let (new, old) = (reached(DataSide::New), reached(DataSide::Old));
         let learned = |node: &ModelNode, verdict| node.ledger.learned.is_some_and(|(learned, _)| learned == verdict);
         let obeys = |node: &ModelNode, verdict| learned(node, verdict) && (node.ledger.obeys || !node.ledger.in_doubt);
-        let is_committed =
-            self.bucket.decision == Some(Verdict::Commit) || members.iter().any(|node| learned(node, Verdict::Commit));
+        let is_committed = self.bucket.decision == Some(RestoreVerdict::Commit)
+            || members.iter().any(|node| learned(node, RestoreVerdict::Commit));
         let may_go_back = |node: &ModelNode| {
-            !node.new_disk && (!node.ledger.in_doubt || node.ledger.left.is_some() || obeys(node, Verdict::Rollback))
+            !node.new_disk
+                && (!node.ledger.in_doubt || node.ledger.left.is_some() || obeys(node, RestoreVerdict::Rollback))
         };
         let undecided = new && (!is_committed || members.iter().any(may_go_back));
         let runs_new = |node: &ModelNode| {
@@ -48,9 +49,10 @@ impl ModelWorld {
                 && node.host.placed.is(DataSide::New)
         };
         let unequal = setting.differs.is_some() && members.iter().any(runs_new);
-        let forward = members.iter().any(|node| node.went_forward || obeys(node, Verdict::Commit));
-        let back =
-            members.iter().any(|node| node.went_back || node.ledger.left.is_some() || obeys(node, Verdict::Rollback));
+        let forward = members.iter().any(|node| node.went_forward || obeys(node, RestoreVerdict::Commit));
+        let back = members
+            .iter()
+            .any(|node| node.went_back || node.ledger.left.is_some() || obeys(node, RestoreVerdict::Rollback));
         let reversed = members.iter().any(|node| node.went_forward && node.went_back);
         let mut sealed = members.iter().filter_map(|node| node.sealed);
         let first = sealed.next();
@@ -125,7 +127,7 @@ impl ModelWorld {
             && lost.iter().all(|node| !node.powered || runs(node))
     }
 
-    pub fn ended_by(&self, setting: &ModelSetting) -> Option<Verdict> {
+    pub fn ended_by(&self, setting: &ModelSetting) -> Option<RestoreVerdict> {
         self.outcome(setting).filter(|_| self.is_well_ended(setting)).map(Outcome::verdict)
     }
 

@@ -5,7 +5,7 @@ use super::cluster::ModelWorld;
 use super::fault::ModelFault;
 use super::node::ModelNode;
 use super::setting::{INODES, ModelSetting, NEW_CLUSTER, OLD_CLUSTER};
-use lifeboat_crds::mark::{Outcome, Verdict};
+use lifeboat_crds::mark::{Outcome, RestoreVerdict};
 use lifeboat_protocol::guard::{
     self, BootVerdict, GuardVerdict, LocalJournalState, ObservedGuardState, ObservedOrders, OrderSummary,
 };
@@ -154,7 +154,7 @@ impl ModelWorld {
         let may_run_old = ledger.quiesced_at.is_none()
             || ledger.left.is_some()
             || ledger.ended == Some(Outcome::RolledBack)
-            || ledger.learned.is_some_and(|(verdict, _)| verdict == Verdict::Rollback);
+            || ledger.learned.is_some_and(|(verdict, _)| verdict == RestoreVerdict::Rollback);
         if !placed.is(DataSide::New) && !placed.is(DataSide::Old) {
             self.breach(Breach::HalfExchanged);
         }

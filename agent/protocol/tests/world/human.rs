@@ -1,6 +1,6 @@
 //! Humans who decide by hand: each goes from node to node, collects journals, judges, and tells.
 
-use lifeboat_crds::journal::Record;
+use lifeboat_crds::journal::JournalRecord;
 use lifeboat_protocol::journal_summary::JournalSummary;
 use lifeboat_protocol::manual_decision::{self, JournalJudgement, ManualVerdict};
 
@@ -20,9 +20,9 @@ pub struct ModelAdministrator {
 
 /// The word to go on with the store, which only journals with both attempts make.
 fn resume() -> Option<ManualVerdict> {
-    use lifeboat_crds::mark::{Reason, Verdict};
-    let attempts =
-        [Verdict::Commit, Verdict::Rollback].map(|verdict| Record::Attempted { verdict, reason: Reason::Cancelled });
+    use lifeboat_crds::mark::{Reason, RestoreVerdict};
+    let attempts = [RestoreVerdict::Commit, RestoreVerdict::Rollback]
+        .map(|verdict| JournalRecord::Attempted { verdict, reason: Reason::Cancelled });
     let ledger =
         attempts.iter().fold(JournalSummary { surrendered: true, ..JournalSummary::default() }, |ledger, record| {
             ledger.with(record, Default::default())

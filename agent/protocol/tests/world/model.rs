@@ -1,6 +1,6 @@
 //! The model: every order in which three nodes, a store, humans and faults can act, for `stateright` to explore.
 
-use lifeboat_crds::mark::Verdict;
+use lifeboat_crds::mark::RestoreVerdict;
 use stateright::{Model, Property};
 
 use super::action::WorldAction;
@@ -179,10 +179,10 @@ impl Model for RestoreModel {
                 world.hands.is_empty() || model.calm_alone.ends_well(model, world)
             }),
             Property::sometimes(COMMITS, |model: &Self, world: &ModelWorld| {
-                world.ended_by(&model.setting) == Some(Verdict::Commit)
+                world.ended_by(&model.setting) == Some(RestoreVerdict::Commit)
             }),
             Property::sometimes(ROLLS_BACK, |model: &Self, world: &ModelWorld| {
-                world.ended_by(&model.setting) == Some(Verdict::Rollback)
+                world.ended_by(&model.setting) == Some(RestoreVerdict::Rollback)
             }),
         ]);
         properties

@@ -8,8 +8,8 @@
 use super::cluster::ModelWorld;
 use super::fault::ModelFault;
 use super::model::RestoreModel;
-use lifeboat_crds::journal::{DecisionSource, Record};
-use lifeboat_crds::mark::Claim;
+use lifeboat_crds::journal::{DecisionSource, JournalRecord};
+use lifeboat_crds::mark::CompletedStep;
 use lifeboat_protocol::next_step::Effect;
 use lifeboat_protocol::observed::StoreView;
 use lifeboat_protocol::{NextStep, Observed, decide};
@@ -29,10 +29,12 @@ impl RestoreModel {
         // A barrier that must be passed before anything is stopped: it lets others go on, which they need not.
         let (own, may_lose) = (world.bucket.marks[index], world.left(ModelFault::Loss));
         match decision.mark {
-            Some(Claim::Staged) if own.staged.is_none() => return true,
-            Some(Claim::Safety { taken: _ }) => return true,
+            Some(CompletedStep::Staged) if own.staged.is_none() => return true,
+            Some(CompletedStep::Safety { taken: _ }) => return true,
             // It tells nobody more than what it showed before.
-            Some(Claim::Ended { outcome: _ }) if !may_lose && (own.learned.is_some() || own.left) => return true,
+            Some(CompletedStep::Ended { outcome: _ }) if !may_lose && (own.learned.is_some() || own.left) => {
+                return true;
+            }
             _ => {}
         }
         let marks = world.marks(index);
@@ -42,10 +44,10 @@ impl RestoreModel {
         match decision.next {
             // While a human collects journals, what stands in them is no private matter.
             NextStep::Record(
-                Record::Attempted { verdict: _, reason: _ }
-                | Record::Surrendered
-                | Record::Resumed
-                | Record::Learned { verdict: _, from: DecisionSource::Hand },
+                JournalRecord::Attempted { verdict: _, reason: _ }
+                | JournalRecord::Surrendered
+                | JournalRecord::Resumed
+                | JournalRecord::Learned { verdict: _, from: DecisionSource::Hand },
             ) => false,
             NextStep::Record(_) => same,
             NextStep::Carry(effect) => match effect {

@@ -1,6 +1,6 @@
 //! What is fixed while a world lives.
 
-use lifeboat_crds::journal::Inodes;
+use lifeboat_crds::journal::ExchangedInodes;
 use lifeboat_crds::order::{EtcdClusterId, Order, OrderDigest, OrderedMember};
 use lifeboat_protocol::OrderTerms;
 use std::time::Duration;
@@ -13,7 +13,7 @@ pub const OLD_CLUSTER: EtcdClusterId = EtcdClusterId(1);
 pub const NEW_CLUSTER: EtcdClusterId = EtcdClusterId(2);
 pub const LATE: Duration = Duration::from_secs(1_000_000);
 pub const BUMP_TO: i64 = 1_000_000_000;
-pub const INODES: Inodes = Inodes { old_member: 1, new_member: 2, wal: None };
+pub const INODES: ExchangedInodes = ExchangedInodes { old_member: 1, new_member: 2, wal: None };
 
 #[derive(Clone, Debug)]
 pub struct ModelSetting {

@@ -1,7 +1,7 @@
 //! What an executor does with what `decide` says: whole, half, failing, or with a write that errs.
 
-use lifeboat_crds::journal::{DecisionSource, Record};
-use lifeboat_crds::mark::{Reason, Verdict};
+use lifeboat_crds::journal::{DecisionSource, JournalRecord};
+use lifeboat_crds::mark::{Reason, RestoreVerdict};
 use lifeboat_protocol::NextStep;
 use lifeboat_protocol::next_step::{DataSide, Effect, ExchangedTree};
 use lifeboat_protocol::observed::FailedEffect;
@@ -22,7 +22,7 @@ impl RestoreModel {
         let acts = matches!(
             decision.next,
             NextStep::Propose { verdict: _, reason: _ }
-                | NextStep::Record(Record::Attempted { verdict: _, reason: _ } | Record::IntendVerified)
+                | NextStep::Record(JournalRecord::Attempted { verdict: _, reason: _ } | JournalRecord::IntendVerified)
         );
         if acts && world.nodes[index].meddled && world.nodes[index].ledger.ended.is_none() {
             world.breach(Breach::ActedBesideApi);
@@ -34,8 +34,8 @@ impl RestoreModel {
                 node.ledger = node.ledger.with(&plain(record.clone()), Duration::ZERO);
                 (node.failure, node.refused) = (None, false);
                 match record {
-                    Record::Surrendered => node.asked = false,
-                    Record::Resumed => node.word = None,
+                    JournalRecord::Surrendered => node.asked = false,
+                    JournalRecord::Resumed => node.word = None,
                     _ => {}
                 }
                 *node != before
@@ -81,20 +81,20 @@ impl RestoreModel {
         done
     }
 
-    pub fn propose(&self, world: &mut ModelWorld, index: usize, verdict: Verdict, errs: bool) {
+    pub fn propose(&self, world: &mut ModelWorld, index: usize, verdict: RestoreVerdict, errs: bool) {
         if errs {
             match verdict {
-                Verdict::Commit => world.bucket.flying.commit = true,
-                Verdict::Rollback => world.bucket.flying.rollback = true,
+                RestoreVerdict::Commit => world.bucket.flying.commit = true,
+                RestoreVerdict::Rollback => world.bucket.flying.rollback = true,
             }
         } else {
             world.decide(verdict);
         }
         world.nodes[index].refused = errs;
         if self.is(BrokenVariant::BelievesItsWrite) {
-            let learned = Record::Learned { verdict, from: DecisionSource::Store };
+            let learned = JournalRecord::Learned { verdict, from: DecisionSource::Store };
             let node = &mut world.nodes[index];
-            node.ledger = node.ledger.with(&learned, Duration::ZERO).with(&Record::IntendObeyed, Duration::ZERO);
+            node.ledger = node.ledger.with(&learned, Duration::ZERO).with(&JournalRecord::IntendObeyed, Duration::ZERO);
         }
     }
 
@@ -145,10 +145,12 @@ impl RestoreModel {
 }
 
 /// A record without what tells stories apart that are the same.
-pub fn plain(record: Record) -> Record {
+pub fn plain(record: JournalRecord) -> JournalRecord {
     match record {
-        Record::Left { reason: _ } => Record::Left { reason: Reason::DeadlineExceeded },
-        Record::Attempted { verdict, reason: _ } => Record::Attempted { verdict, reason: Reason::DeadlineExceeded },
+        JournalRecord::Left { reason: _ } => JournalRecord::Left { reason: Reason::DeadlineExceeded },
+        JournalRecord::Attempted { verdict, reason: _ } => {
+            JournalRecord::Attempted { verdict, reason: Reason::DeadlineExceeded }
+        }
         record => record,
     }
 }

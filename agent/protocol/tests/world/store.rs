@@ -1,6 +1,6 @@
 //! The store: what lies there, what a node reads of it, and what lands or is lost.
 
-use lifeboat_crds::mark::{Claim, MarkStep, Verdict};
+use lifeboat_crds::mark::{CompletedStep, MarkStep, RestoreVerdict};
 use lifeboat_protocol::observed::{DecisionInStore, MarkFreshness, MemberMarks, OrderInStore, StoreReading, StoreView};
 
 use super::cluster::ModelWorld;
@@ -13,7 +13,7 @@ pub struct ModelBucket {
     pub deleted_order: Option<u8>,
     pub slot: Option<u8>,
     pub marks: [MemberMarks; NODES],
-    pub decision: Option<Verdict>,
+    pub decision: Option<RestoreVerdict>,
     /// Something that no member wrote lies in the decision's place.
     pub garbage: bool,
     /// Somebody without the key wrote marks that say Verified for everybody.
@@ -27,7 +27,7 @@ pub struct ModelBucket {
 pub struct WritesInFlight {
     pub commit: bool,
     pub rollback: bool,
-    pub mark: Option<(u8, Claim)>,
+    pub mark: Option<(u8, CompletedStep)>,
     /// By draft.
     pub orders: [bool; 2],
     pub slot: Option<u8>,
@@ -70,7 +70,7 @@ impl ModelWorld {
         StoreView::Answers(StoreReading { order, decision: self.decision_seen(), marks })
     }
 
-    pub fn land(&mut self, index: usize, claim: Claim) {
+    pub fn land(&mut self, index: usize, claim: CompletedStep) {
         self.bucket.marks[index].take_in(claim, || MarkFreshness::Fresh);
     }
 
@@ -88,7 +88,7 @@ impl ModelWorld {
         }
     }
 
-    pub fn decide(&mut self, verdict: Verdict) {
+    pub fn decide(&mut self, verdict: RestoreVerdict) {
         if !self.bucket.garbage {
             self.bucket.decision = self.bucket.decision.or(Some(verdict));
         }

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::Instant;
 
-use lifeboat_crds::mark::Verdict;
+use lifeboat_crds::mark::RestoreVerdict;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, SeedableRng};
@@ -32,7 +32,7 @@ pub fn walk(walks: u64, faults: u8) {
                     }
                     let (length, verdict) = walk_one(seed, faults);
                     steps.fetch_add(length as u64, Ordering::Relaxed);
-                    commits.fetch_add(u64::from(verdict == Some(Verdict::Commit)), Ordering::Relaxed);
+                    commits.fetch_add(u64::from(verdict == Some(RestoreVerdict::Commit)), Ordering::Relaxed);
                 }
             });
         }
@@ -46,7 +46,7 @@ pub fn walk(walks: u64, faults: u8) {
 }
 
 /// Faults for a while, then none for a while, and then calm, which must end it well.
-fn walk_one(seed: u64, faults: u8) -> (usize, Option<Verdict>) {
+fn walk_one(seed: u64, faults: u8) -> (usize, Option<RestoreVerdict>) {
     let random = &mut StdRng::seed_from_u64(seed);
     let restore = some_restore(random, faults);
     let mut world = restore.init_states().remove(0);

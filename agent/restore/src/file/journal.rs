@@ -5,7 +5,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use lifeboat_crds::journal::{Journal, Record, decode};
+use lifeboat_crds::journal::{Journal, JournalRecord, decode};
 use lifeboat_crds::mark::Outcome;
 use lifeboat_crds::order::RestoreId;
 use lifeboat_master::data_volume::directories::rename_durably;
@@ -29,7 +29,7 @@ pub(super) fn find_file_restores(place: &EtcdDirectories) -> Result<Vec<FileRest
     Ok(ids)
 }
 
-pub(super) fn read_records(place: &EtcdDirectories, id: &FileRestoreId) -> Result<Vec<Record>, DataVolumeError> {
+pub(super) fn read_records(place: &EtcdDirectories, id: &FileRestoreId) -> Result<Vec<JournalRecord>, DataVolumeError> {
     let directory = place.restore(id);
     let path = if directory.journal().exists() { directory.journal() } else { directory.ended_journal() };
     let bytes = none_if_missing(std::fs::read(&path)).map_err(DataVolumeError::disk("read", &path))?;
@@ -47,26 +47,26 @@ pub(super) fn read_records(place: &EtcdDirectories, id: &FileRestoreId) -> Resul
 pub(super) fn write_records(
     place: &EtcdDirectories,
     id: &FileRestoreId,
-    records: &[Record],
+    records: &[JournalRecord],
 ) -> Result<(), DataVolumeError> {
     let path = place.restore(id).journal();
     let failed = |error| DataVolumeError::disk("written", &path)(io::Error::other(error));
     Ok(crashsafe::replace_file(&path, &journal_of(records).map_err(failed)?, PRIVATE)?)
 }
 
-pub(super) fn ledger_of(records: &[Record]) -> JournalSummary {
+pub(super) fn ledger_of(records: &[JournalRecord]) -> JournalSummary {
     records.iter().fold(JournalSummary::default(), |ledger, record| ledger.with(record, Duration::ZERO))
 }
 
-pub(super) fn ended(id: &FileRestoreId, outcome: Outcome) -> Record {
-    Record::Ended { restore_id: RestoreId::new(HOST, id.as_str(), 1, ""), outcome }
+pub(super) fn ended(id: &FileRestoreId, outcome: Outcome) -> JournalRecord {
+    JournalRecord::Ended { restore_id: RestoreId::new(HOST, id.as_str(), 1, ""), outcome }
 }
 
 /// The restore of this node that has begun an exchange and is not over: its old data has no name yet.
 /// When a journal cannot be read, nothing may be started.
 pub fn find_unfinished_exchange(
     place: &EtcdDirectories,
-) -> Result<Option<(FileRestoreId, Vec<Record>)>, DataVolumeError> {
+) -> Result<Option<(FileRestoreId, Vec<JournalRecord>)>, DataVolumeError> {
     for id in find_file_restores(place)? {
         let records = read_records(place, &id)?;
         let ledger = ledger_of(&records);

@@ -10,7 +10,7 @@ use lifeboat_crds::manifest::{Manifest, ManifestMember};
 use lifeboat_master::data_volume::layout::MemberAddress;
 use lifeboat_master::host::endpoint::{address_of, host_and_port};
 use lifeboat_master::host::shell_words::shell_word;
-use lifeboat_snapshot::{Database, SnapshotMember};
+use lifeboat_snapshot::{SnapshotDatabase, SnapshotMember};
 
 use super::order::OrderError;
 use super::peer_url::{is_same_host_and_port, is_same_url, parse_peer_url};
@@ -30,7 +30,7 @@ pub struct StoredMembership {
 impl StoredMembership {
     /// Reads the list of a database. Names and URLs are better known to the manifest of the archive that it was in,
     /// where there is one.
-    pub fn read(database: &Database, manifest: Option<&Manifest>) -> Self {
+    pub fn read(database: &SnapshotDatabase, manifest: Option<&Manifest>) -> Self {
         let listed = match manifest {
             Some(manifest) => manifest.cluster.members.iter().map(member_of_manifest).collect(),
             None => database.members.clone(),

@@ -5,7 +5,7 @@
 
 use jiff::Timestamp;
 use lifeboat_crds::document::{DocumentError, Envelope, digest};
-use lifeboat_snapshot::Database;
+use lifeboat_snapshot::SnapshotDatabase;
 use serde::{Deserialize, Serialize};
 use sha1::{Digest, Sha1};
 
@@ -106,7 +106,7 @@ pub enum OrderError {
 pub struct FileOrderInput<'m> {
     pub sha256: [u8; 32],
     pub size: u64,
-    pub database: &'m Database,
+    pub database: &'m SnapshotDatabase,
     pub sources: MemberSources<'m>,
     pub highest_seen: Option<i64>,
     pub token: String,
@@ -137,7 +137,7 @@ pub fn create_order(minting: &FileOrderInput<'_>) -> Result<FileOrder, OrderErro
 }
 
 impl OrderSnapshot {
-    pub fn of(sha256: &[u8; 32], size: u64, database: &Database) -> Self {
+    pub fn of(sha256: &[u8; 32], size: u64, database: &SnapshotDatabase) -> Self {
         Self {
             sha256: hex::encode(sha256),
             size_bytes: size,
@@ -149,7 +149,7 @@ impl OrderSnapshot {
     }
 }
 
-pub fn minor_of(database: &Database) -> Option<EtcdMinorVersion> {
+pub fn minor_of(database: &SnapshotDatabase) -> Option<EtcdMinorVersion> {
     let storage = database.storage_version.as_deref().and_then(EtcdMinorVersion::of_version);
     database.cluster_version.as_deref().and_then(EtcdMinorVersion::of_version).max(storage)
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
 use jiff::Timestamp;
-use lifeboat_crds::journal::{Inodes, Record};
+use lifeboat_crds::journal::{ExchangedInodes, JournalRecord};
 use lifeboat_crds::mark::Outcome;
 use lifeboat_etcd::status::EtcdClusterId;
 use lifeboat_master::data_volume::command_result::{CommandOutcome, CommandResult};
@@ -79,7 +79,7 @@ pub fn live_cluster(place: &EtcdDirectories) -> Result<Option<EtcdClusterId>, Fi
 /// The restore that counts here: the one whose exchange was begun, else the one that is staged.
 pub struct FollowedRestore {
     id: Option<FileRestoreId>,
-    records: Vec<Record>,
+    records: Vec<JournalRecord>,
     pub order: Result<FileOrder, FileRestoreError>,
 }
 
@@ -171,7 +171,7 @@ struct FileRestoreRun<'r> {
     digest: String,
     trees: DataTrees,
     /// Of its journal; none before the exchange is begun.
-    records: Vec<Record>,
+    records: Vec<JournalRecord>,
     is_locked: bool,
     refused: Option<FileRestoreError>,
 }
@@ -237,7 +237,7 @@ impl<'r> FileRestoreRun<'r> {
         Ok(ObservedFileRestore { volume, placed, staging, inodes, is_locked, is_refused })
     }
 
-    fn record(&mut self, record: Record) -> Result<(), FileRestoreError> {
+    fn record(&mut self, record: JournalRecord) -> Result<(), FileRestoreError> {
         if self.records.is_empty() {
             let words = "the new data takes the place of the old";
             self.result(FileRestorePhase::Swapping, words).write(&self.job.place.result())?;
@@ -274,7 +274,7 @@ impl<'r> FileRestoreRun<'r> {
         Ok(trees.mark_proven()?)
     }
 
-    fn take_locks(&mut self, known: Option<Inodes>) -> Result<(), FileRestoreError> {
+    fn take_locks(&mut self, known: Option<ExchangedInodes>) -> Result<(), FileRestoreError> {
         self.trees.lock_both(known)?;
         check_no_open_files(self.job.place)?;
         self.is_locked = true;

@@ -6,7 +6,8 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use lifeboat_snapshot::{
-    Content, Database, DatabaseVerifier, Facts, Options, SnapshotError, Verifier, become_snapshot,
+    CheckedSnapshot, ContentCheck, DatabaseVerifier, SnapshotDatabase, SnapshotError, Verifier, VerifyOptions,
+    become_snapshot,
 };
 use sha2::{Digest, Sha256};
 
@@ -18,7 +19,7 @@ const CHUNK: usize = 1 << 20;
 pub struct ProvenSnapshot {
     pub sha256: [u8; 32],
     pub size: u64,
-    pub database: Database,
+    pub database: SnapshotDatabase,
 }
 
 /// Proves a snapshot: its own checksum, every page in use. `also` sees every byte.
@@ -27,7 +28,7 @@ pub fn prove_snapshot(
     stop: &AtomicBool,
     mut also: impl FnMut(&[u8]) -> Result<(), FileRestoreError>,
 ) -> Result<ProvenSnapshot, FileRestoreError> {
-    let mut verifier = Verifier::new(Options::default());
+    let mut verifier = Verifier::new(VerifyOptions::default());
     let unsound = |source| FileRestoreError::Unsound { path: path.to_owned(), source };
     let mut file = File::open(path).map_err(FileRestoreError::disk("opened", path))?;
     read_rest(&mut file, path, stop, &mut |bytes| {
@@ -38,13 +39,13 @@ pub fn prove_snapshot(
 }
 
 /// Proves a database at rest, as etcd leaves it: read the way bbolt writes a snapshot of it.
-pub fn prove_database(path: &Path, stop: &AtomicBool) -> Result<Database, FileRestoreError> {
+pub fn prove_database(path: &Path, stop: &AtomicBool) -> Result<SnapshotDatabase, FileRestoreError> {
     let mut file = File::open(path).map_err(FileRestoreError::disk("opened", path))?;
     let mut head = Vec::new();
     file.by_ref().take(HEAD).read_to_end(&mut head).map_err(FileRestoreError::disk("read", path))?;
     let unsound = |source: SnapshotError| FileRestoreError::Unsound { path: path.to_owned(), source };
     let length = become_snapshot(&mut head).ok_or(SnapshotError::NoMeta).map_err(unsound)?.bytes();
-    let mut verifier = DatabaseVerifier::new(Options::default());
+    let mut verifier = DatabaseVerifier::new(VerifyOptions::default());
     let mut left = length;
     let mut take = |bytes: &[u8]| {
         let part = bytes.get(..usize::try_from(left).unwrap_or(usize::MAX)).unwrap_or(bytes);
@@ -117,7 +118,7 @@ pub fn prove_kept_file(
         true => FileRestoreError::TornCopy { path: path.to_owned(), source },
         false => refused(source),
     };
-    let mut verifier = Verifier::new(Options::default());
+    let mut verifier = Verifier::new(VerifyOptions::default());
     let mut left = extent.bytes();
     // What follows the database: its SHA-256 in a snapshot, and then what an editor or a disk may have added.
     let mut behind: Vec<u8> = Vec::new();
@@ -136,15 +137,15 @@ pub fn prove_kept_file(
     Ok(ProvenFile { proven, has_checksum: behind == trailer, is_copy })
 }
 
-pub fn proven_snapshot(path: &Path, facts: Facts) -> Result<ProvenSnapshot, FileRestoreError> {
-    let Facts { size, file_sha256, content } = facts;
+pub fn proven_snapshot(path: &Path, facts: CheckedSnapshot) -> Result<ProvenSnapshot, FileRestoreError> {
+    let CheckedSnapshot { size, file_sha256, content } = facts;
     Ok(ProvenSnapshot { sha256: file_sha256, size, database: database_of(path, content)? })
 }
 
-fn database_of(path: &Path, content: Content) -> Result<Database, FileRestoreError> {
+fn database_of(path: &Path, content: ContentCheck) -> Result<SnapshotDatabase, FileRestoreError> {
     match content {
-        Content::Verified(database) => Ok(*database),
-        Content::Unverified { reason } => Err(FileRestoreError::Unproven { path: path.to_owned(), reason }),
+        ContentCheck::Verified(database) => Ok(*database),
+        ContentCheck::Unverified { reason } => Err(FileRestoreError::Unproven { path: path.to_owned(), reason }),
     }
 }
 

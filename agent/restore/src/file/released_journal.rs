@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use lifeboat_crds::journal::{Inodes, Record, WalInodes};
+use lifeboat_crds::journal::{ExchangedInodes, JournalRecord, WalInodes};
 use lifeboat_crds::mark::Outcome;
 use lifeboat_master::data_volume::directories::{inode_number, rename_durably};
 use lifeboat_master::data_volume::error::DataVolumeError;
@@ -53,12 +53,12 @@ pub(super) fn read_released(bytes: &[u8], path: &Path) -> Result<ReleasedFileJou
 }
 
 impl ReleasedFileJournal {
-    pub(super) fn records(&self, id: &FileRestoreId) -> Vec<Record> {
+    pub(super) fn records(&self, id: &FileRestoreId) -> Vec<JournalRecord> {
         let old = |inodes: ReleasedInodes| inodes.old.unwrap_or_default();
         let wal = self.wal.map(|wal| WalInodes { old: old(wal), new: wal.new });
-        let inodes = Inodes { old_member: old(self.member), new_member: self.member.new, wal };
+        let inodes = ExchangedInodes { old_member: old(self.member), new_member: self.member.new, wal };
         let ended = (self.progress == ReleasedProgress::Done).then(|| ended(id, Outcome::Committed));
-        std::iter::once(Record::IntendPrepared { inodes }).chain(ended).collect()
+        std::iter::once(JournalRecord::IntendPrepared { inodes }).chain(ended).collect()
     }
 }
 

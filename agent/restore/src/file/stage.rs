@@ -59,11 +59,11 @@ fn try_staging(staging: &StagingJob<'_>, say: &mut dyn FnMut(&str)) -> Result<()
     let owner = DataOwner::of(place)?;
     for path in [&directory.root, &directory.staging()] {
         crashsafe::make_directory(path, 0o700)?;
-        owner.give(path)?;
+        owner.apply_to(path)?;
     }
     // The tool runs as the data's owner, who must get through to it, and read the file.
-    owner.give(&place.own_directory())?;
-    owner.give(file)?;
+    owner.apply_to(&place.own_directory())?;
+    owner.apply_to(file)?;
     let begun = Instant::now();
     say(&format!("{} is unpacking {}", tool.display(), file.display()));
     run_tool(staging, owner, say)?;
@@ -176,7 +176,7 @@ pub fn hand_to_owner(path: &Path, owner: DataOwner, label: Option<&[u8]>) -> Res
         let mode = std::fs::Permissions::from_mode(0o700);
         std::fs::set_permissions(path, mode).map_err(FileRestoreError::disk("given its mode", path))?;
     }
-    owner.give(path)?;
+    owner.apply_to(path)?;
     if let Some(label) = label {
         rustix::fs::setxattr(path, "security.selinux", label, rustix::fs::XattrFlags::empty())
             .map_err(|error| FileRestoreError::disk("given its label", path)(error.into()))?;

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use lifeboat_crds::NodeName;
-use lifeboat_crds::mark::{Reason, Verdict};
+use lifeboat_crds::mark::{Reason, RestoreVerdict};
 use lifeboat_crds::signing::SigningKey;
 use lifeboat_executor::{CoordinationStore, OrderDraft, start_restore};
 use lifeboat_master::host::keys::KeyDirectory;
@@ -46,7 +46,7 @@ impl GuardedMaster {
         cache_location(&state, "nfs", &[("location.yaml", Zeroizing::new(location))]).unwrap();
         KeyDirectory::below(&state).keep(&author()).unwrap();
         let guard = GuardDirectory::below(&state);
-        guard.want(&GuardRequest { cluster: "uid".to_owned(), by: GuardRequester::Hand }).unwrap();
+        guard.write_request(&GuardRequest { cluster: "uid".to_owned(), by: GuardRequester::Hand }).unwrap();
         let store = Arc::new(DirectoryStore::new("nfs", shelf, None).unwrap());
         let watch = GuardWatch::new(given(root.path(), None));
         let master = Self { root, manifests, store, watch };
@@ -98,7 +98,7 @@ fn read_all(directory: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     all
 }
 
-async fn decide(board: &CoordinationStore, verdict: Verdict) {
+async fn decide(board: &CoordinationStore, verdict: RestoreVerdict) {
     board.propose(verdict, Reason::Cancelled, String::new()).await.unwrap();
 }
 
@@ -110,7 +110,7 @@ async fn a_master_that_slept_is_held_until_it_has_the_data_of_the_others() {
     let board = master.order(Some(&author())).await;
     assert_eq!(master.watch.look().await.unwrap(), GuardState::Held);
     assert!(master.followed() == 0 && master.held().contains("calls this master lost"), "{}", master.held());
-    decide(&board, Verdict::Commit).await;
+    decide(&board, RestoreVerdict::Commit).await;
     for _ in 0..2 {
         assert_eq!(master.watch.look().await.unwrap(), GuardState::Held);
         // Without a supervisor the second is refused on a master that is held.
@@ -138,11 +138,11 @@ async fn a_rollback_frees_a_master_that_was_called_lost_and_so_does_a_human() {
         let board = master.order(Some(&author())).await;
         assert_eq!(master.watch.look().await.unwrap(), GuardState::Held);
         if is_rolled_back {
-            decide(&board, Verdict::Rollback).await;
+            decide(&board, RestoreVerdict::Rollback).await;
         } else {
             let held = master.watch.directory.held().unwrap().unwrap();
             master.watch.directory.overrule(&held).unwrap();
-            decide(&board, Verdict::Commit).await;
+            decide(&board, RestoreVerdict::Commit).await;
         }
         assert_eq!(master.watch.look().await.unwrap(), GuardState::Free);
         assert_eq!(master.followed(), 2);
@@ -153,7 +153,7 @@ async fn a_rollback_frees_a_master_that_was_called_lost_and_so_does_a_human() {
 async fn what_proves_nothing_and_what_does_not_answer_hold_no_master() {
     let mut master = GuardedMaster::new();
     let board = master.order(None).await;
-    decide(&board, Verdict::Commit).await;
+    decide(&board, RestoreVerdict::Commit).await;
     assert_eq!(master.watch.look().await.unwrap(), GuardState::Free, "anybody could have written it");
     std::fs::remove_dir_all(master.root.path().join("shelf")).unwrap();
     assert_eq!(
@@ -169,11 +169,11 @@ async fn what_proves_nothing_and_what_does_not_answer_hold_no_master() {
 async fn a_guard_that_nobody_wants_goes_once_it_holds_nothing() {
     let mut master = GuardedMaster::new();
     let directory = master.watch.directory.clone();
-    directory.want(&GuardRequest { cluster: "uid".to_owned(), by: GuardRequester::Agent }).unwrap();
+    directory.write_request(&GuardRequest { cluster: "uid".to_owned(), by: GuardRequester::Agent }).unwrap();
     let board = master.order(Some(&author())).await;
     directory.release().unwrap();
     assert_eq!(master.watch.look().await.unwrap(), GuardState::Held);
-    decide(&board, Verdict::Rollback).await;
+    decide(&board, RestoreVerdict::Rollback).await;
     assert_eq!(master.watch.look().await.unwrap(), GuardState::Free);
     assert_eq!(master.watch.look().await.unwrap(), GuardState::Unwanted);
     directory.remove().unwrap();

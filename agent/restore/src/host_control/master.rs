@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use lifeboat_crds::journal::Inodes;
+use lifeboat_crds::journal::ExchangedInodes;
 use lifeboat_crds::mark::ServedFacts;
 use lifeboat_crds::order::Order;
 use lifeboat_etcd::client::MemberClient;
@@ -272,7 +272,12 @@ impl MasterHostControl {
         }
     }
 
-    async fn carry_out(&mut self, effect: Effect, known: Option<Inodes>, stop: &CancellationToken) -> EffectResult {
+    async fn carry_out(
+        &mut self,
+        effect: Effect,
+        known: Option<ExchangedInodes>,
+        stop: &CancellationToken,
+    ) -> EffectResult {
         match effect {
             Effect::Stage => self.stage(stop).await,
             Effect::DiscardStaging => self.trees.discard(known).map_err(transient_error),

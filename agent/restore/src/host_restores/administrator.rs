@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 use lifeboat_crds::NodeName;
-use lifeboat_crds::journal::Record;
+use lifeboat_crds::journal::JournalRecord;
 use lifeboat_executor::{AdministratorChannel, ExecutorNotice, HostControlError, RestoreDirectory, SealedOrder};
 use lifeboat_master::host::crash_point::crash_point;
 use lifeboat_master::host::crashsafe;
@@ -136,9 +136,9 @@ impl AdministratorChannel for HostAdministratorChannel {
                 tracing::info!(?record, "recorded");
                 crash_point(format_args!("Recorded({record:?})"));
                 match record {
-                    Record::ReleaseGranted => self.remove_request(RELEASE),
-                    Record::Surrendered => self.remove_request(SURRENDER),
-                    Record::Resumed => {
+                    JournalRecord::ReleaseGranted => self.remove_request(RELEASE),
+                    JournalRecord::Surrendered => self.remove_request(SURRENDER),
+                    JournalRecord::Resumed => {
                         self.remove_request(SURRENDER);
                         if let Err(error) = ManualDecision::of(&self.root).forget() {
                             tracing::warn!(%error, "files of a manual decision were not removed");
@@ -169,7 +169,7 @@ mod tests {
         assert_eq!(humans.wishes().unwrap(), AdministratorRequests::default());
         write_administrator_request(&dir, RELEASE).unwrap();
         assert!(humans.wishes().unwrap().release);
-        humans.tell(ExecutorNotice::Recorded(&Record::ReleaseGranted));
+        humans.tell(ExecutorNotice::Recorded(&JournalRecord::ReleaseGranted));
         assert!(!humans.wishes().unwrap().release);
         humans.tell(ExecutorNotice::Doing("waits"));
         humans.tell(ExecutorNotice::Trouble("no room"));

@@ -6,7 +6,7 @@ use std::time::SystemTime;
 
 use jiff::Timestamp;
 use lifeboat_crds::journal::Journal;
-use lifeboat_crds::mark::{Outcome, Reason, Verdict};
+use lifeboat_crds::mark::{Outcome, Reason, RestoreVerdict};
 use lifeboat_crds::order::RestoreId;
 use lifeboat_executor::{RestoreDirectory, find_restores, outage_of, read_journal};
 use lifeboat_protocol::{JournalSummary, ProtocolPhase};
@@ -131,7 +131,7 @@ pub fn read_local_status(directory: &RestoreDirectory, id: &RestoreId) -> Result
             revision = ledger.served.map(|served| served.revision);
             outage_seconds = outage_of(&entries).map(|outage| outage.as_secs());
             let reason = ledger.left.or(ledger.attempted.rollback);
-            let learned = ledger.learned.filter(|(verdict, _)| *verdict == Verdict::Rollback);
+            let learned = ledger.learned.filter(|(verdict, _)| *verdict == RestoreVerdict::Rollback);
             let told = || learned.and_then(|_| read_give_up_reason(directory.root()));
             let why = reason.map(|reason| words_of(reason, directory)).or_else(told);
             let why = why.map(|why| why + &what_is_left(&ledger));
@@ -191,17 +191,18 @@ fn phase_of(ledger: &JournalSummary) -> String {
     }
 }
 
+/// Also `phase` in the JSON output, which scripts compare: these words stay.
 const fn phase_words(phase: ProtocolPhase) -> &'static str {
     match phase {
-        ProtocolPhase::Staging => "staging the backup; etcd still serves",
-        ProtocolPhase::Gathering => "staged; waiting for the other masters, etcd still serves",
+        ProtocolPhase::Staging => "staging; etcd serves",
+        ProtocolPhase::Gathering => "staged; waits for the others, etcd serves",
         ProtocolPhase::Stopping => "stopping",
         ProtocolPhase::Exchanging => "putting the new data in place",
-        ProtocolPhase::Serving => "the restored etcd runs without an API server; not committed yet",
-        ProtocolPhase::InDoubt => "verified; this master does not know yet whether to commit or roll back",
+        ProtocolPhase::Serving => "the restored etcd runs alone, not decided",
+        ProtocolPhase::InDoubt => "verified; the decision is not known here",
         ProtocolPhase::Leaving => "putting the old data back",
-        ProtocolPhase::Obeying(Verdict::Commit) => "committed; starting the control plane",
-        ProtocolPhase::Obeying(Verdict::Rollback) => "rolled back; putting the old data back",
+        ProtocolPhase::Obeying(RestoreVerdict::Commit) => "committed; starting everything",
+        ProtocolPhase::Obeying(RestoreVerdict::Rollback) => "rolled back; putting the old data back",
         ProtocolPhase::Over(Outcome::Committed) => "restored",
         ProtocolPhase::Over(Outcome::RolledBack) => "not restored; the old data is in place",
     }

@@ -1,13 +1,13 @@
 use std::time::Duration;
 
-use lifeboat_crds::journal::{DecisionSource, Record};
-use lifeboat_crds::mark::{Reason, Verdict};
+use lifeboat_crds::journal::{DecisionSource, JournalRecord};
+use lifeboat_crds::mark::{Reason, RestoreVerdict};
 use lifeboat_executor::JournalFile;
 
 use super::*;
 use crate::cluster::fixture::{MasterWithOrder, masters};
 
-fn append(master: &MasterWithOrder, record: Record) {
+fn append(master: &MasterWithOrder, record: JournalRecord) {
     let mut journal = JournalFile::open(&master.directory.journal(), &master.directory.lock()).unwrap();
     journal.append(record, Duration::from_secs(1)).unwrap();
 }
@@ -30,15 +30,15 @@ async fn it_takes_the_journals_of_all_and_each_must_stand_still() {
     let masters = masters(dir.path()).await;
     assert!(matches!(judged(&masters), JournalJudgement::Missing(_)));
     for master in &masters[..2] {
-        append(master, Record::Surrendered);
+        append(master, JournalRecord::Surrendered);
     }
     (1..3).for_each(|from| bring(&masters, from));
     let JournalJudgement::NotSurrendered(seats) = judged(&masters) else { panic!("m2 still writes") };
     assert!(seats.to_string().contains("#2"), "{seats}");
-    append(&masters[2], Record::Surrendered);
+    append(&masters[2], JournalRecord::Surrendered);
     bring(&masters, 2);
     let JournalJudgement::Tell(word) = judged(&masters) else { panic!("all stand still") };
-    assert_eq!(word.verdict(), Some(Verdict::Rollback));
+    assert_eq!(word.verdict(), Some(RestoreVerdict::Rollback));
     // The executor comes to the same from what was left for it.
     let first = &masters[0];
     let left =
@@ -50,14 +50,14 @@ async fn it_takes_the_journals_of_all_and_each_must_stand_still() {
 async fn a_journal_that_knows_settles_it_alone_and_both_attempts_settle_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let knowing = masters(dir.path()).await;
-    append(&knowing[1], Record::Learned { verdict: Verdict::Commit, from: DecisionSource::Store });
+    append(&knowing[1], JournalRecord::Learned { verdict: RestoreVerdict::Commit, from: DecisionSource::Store });
     bring(&knowing, 1);
-    assert!(matches!(judged(&knowing), JournalJudgement::Tell(word) if word.verdict() == Some(Verdict::Commit)));
+    assert!(matches!(judged(&knowing), JournalJudgement::Tell(word) if word.verdict() == Some(RestoreVerdict::Commit)));
     let dir = tempfile::tempdir().unwrap();
     let torn = masters(dir.path()).await;
-    append(&torn[0], Record::Attempted { verdict: Verdict::Commit, reason: Reason::AllVerified });
-    append(&torn[1], Record::Attempted { verdict: Verdict::Rollback, reason: Reason::Cancelled });
-    torn.iter().for_each(|master| append(master, Record::Surrendered));
+    append(&torn[0], JournalRecord::Attempted { verdict: RestoreVerdict::Commit, reason: Reason::AllVerified });
+    append(&torn[1], JournalRecord::Attempted { verdict: RestoreVerdict::Rollback, reason: Reason::Cancelled });
+    torn.iter().for_each(|master| append(master, JournalRecord::Surrendered));
     (1..3).for_each(|from| bring(&torn, from));
     assert!(matches!(judged(&torn), JournalJudgement::Tell(word) if word.verdict().is_none()));
 }

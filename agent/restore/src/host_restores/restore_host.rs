@@ -222,7 +222,9 @@ pub mod tests {
             std::fs::write(&file, "spec: {directory: {mount: nfs, path: shelf}}").unwrap();
             let location = LocationFile::read(&file).unwrap();
             let reach = ExecutorFiles::of(&before.node.state_dir, &id);
-            reach.keep(&location.portable(&StoreKeyArguments::none()).unwrap(), None, None, &before.data_dir).unwrap();
+            reach
+                .keep(&location.portable_files(&StoreKeyArguments::none()).unwrap(), None, None, &before.data_dir)
+                .unwrap();
             pods.hold().unwrap();
             assert_eq!(std::fs::read_dir(&manifests).unwrap().count(), 1);
             let held = site(root.path()).await.unwrap();

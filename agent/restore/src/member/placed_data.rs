@@ -66,7 +66,7 @@ impl PlacedData {
         if let Some(wal) = &self.place.wal_dir {
             // etcd makes its own directories, but not the one above a separate WAL where it may not.
             crashsafe::make_directory(wal, 0o700)?;
-            DataOwner::of(&self.place)?.give(wal)?;
+            DataOwner::of(&self.place)?.apply_to(wal)?;
         }
         Ok(())
     }

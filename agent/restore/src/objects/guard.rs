@@ -16,7 +16,7 @@ impl RestoreAgent {
         let directory = GuardDirectory::below(state_dir);
         let is_theirs = directory.wanted()?.is_some_and(|wanted| wanted.by == GuardRequester::Hand);
         if !is_theirs {
-            directory.want(&GuardRequest { cluster: self.cluster_uid.clone(), by: GuardRequester::Agent })?;
+            directory.write_request(&GuardRequest { cluster: self.cluster_uid.clone(), by: GuardRequester::Agent })?;
         }
         directory.beat(Timestamp::now())?;
         if self.host.host_program().is_some() {

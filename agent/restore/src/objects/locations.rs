@@ -13,7 +13,7 @@ impl RestoreAgent {
         let mut locations = Vec::new();
         for location in &all {
             let name = location.metadata.name.clone().unwrap_or_default();
-            let files = self.portable(location).await;
+            let files = self.portable_files(location).await;
             if let Err(error) = &files {
                 tracing::debug!(location = name, %error, "how it is reached is not kept");
             }

@@ -108,9 +108,9 @@ impl RestoreAgent {
         if read_local_status(&site.restore(&id), &id)?.outcome.is_some() {
             return Ok(());
         }
-        let meeting = self.portable(&locations.meeting).await?;
+        let meeting = self.portable_files(&locations.meeting).await?;
         let source = match &locations.source {
-            Some(source) => Some(self.portable(source).await?),
+            Some(source) => Some(self.portable_files(source).await?),
             None => None,
         };
         let identity = match self.identity(request.cluster.decryption.as_ref()).await {

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use jiff::Timestamp;
-use lifeboat_crds::mark::{Outcome, Verdict};
+use lifeboat_crds::mark::{Outcome, RestoreVerdict};
 use lifeboat_crds::member::LastRestore;
 use lifeboat_crds::order::Order;
 use lifeboat_crds::restore::NodeProgress;
@@ -46,9 +46,9 @@ const fn step_of(phase: ProtocolPhase) -> &'static str {
         ProtocolPhase::Exchanging => "4/10 Prepare",
         ProtocolPhase::Serving => "5/10 Serve",
         ProtocolPhase::InDoubt => "6/10 Verify",
-        ProtocolPhase::Obeying(Verdict::Commit) => "8/10 Release",
+        ProtocolPhase::Obeying(RestoreVerdict::Commit) => "8/10 Release",
         ProtocolPhase::Over(Outcome::Committed) => "10/10 Complete",
-        ProtocolPhase::Leaving | ProtocolPhase::Obeying(Verdict::Rollback) => "Rollback",
+        ProtocolPhase::Leaving | ProtocolPhase::Obeying(RestoreVerdict::Rollback) => "Rollback",
         ProtocolPhase::Over(Outcome::RolledBack) => "RolledBack",
     }
 }
@@ -74,7 +74,10 @@ pub fn read_history(lifeboat: &Path) -> RestoreHistory {
         let standing = read_local_status(&directory, &id).ok()?;
         is_followed |= standing.outcome.is_none();
         let rewinds = |phase| {
-            matches!(phase, ProtocolPhase::Serving | ProtocolPhase::InDoubt | ProtocolPhase::Obeying(Verdict::Commit))
+            matches!(
+                phase,
+                ProtocolPhase::Serving | ProtocolPhase::InDoubt | ProtocolPhase::Obeying(RestoreVerdict::Commit)
+            )
         };
         is_rewinding |= standing.step.is_some_and(rewinds);
         let last = told(standing.outcome?, &standing, &directory.read_order_alone().ok()?, &directory, time);
@@ -129,7 +132,7 @@ fn told(
 mod tests {
     use std::time::Duration;
 
-    use lifeboat_crds::journal::Record;
+    use lifeboat_crds::journal::JournalRecord;
     use lifeboat_executor::JournalFile;
 
     use super::*;
@@ -147,9 +150,9 @@ mod tests {
         keep_request(&master.directory, &request_of_host(&master.sealed.order, "bucket")).unwrap();
         let id = master.sealed.order.restore_id.clone();
         let mut journal = JournalFile::open(&master.directory.journal(), &master.directory.lock()).unwrap();
-        journal.append(Record::IntendServed, Duration::from_secs(1)).unwrap();
+        journal.append(JournalRecord::IntendServed, Duration::from_secs(1)).unwrap();
         assert!(read_history(lifeboat).is_rewinding);
-        let ended = Record::Ended { restore_id: id, outcome: Outcome::RolledBack };
+        let ended = JournalRecord::Ended { restore_id: id, outcome: Outcome::RolledBack };
         journal.append(ended, Duration::from_secs(1)).unwrap();
         assert!(!read_history(lifeboat).is_rewinding);
         let asked_for = || read_history(lifeboat).last_ended.unwrap().spec;

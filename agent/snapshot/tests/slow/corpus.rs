@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use lifeboat_snapshot::{Content, Database, Facts, Options, SnapshotError, verify_reader};
+use lifeboat_snapshot::{CheckedSnapshot, ContentCheck, SnapshotDatabase, SnapshotError, VerifyOptions, verify_reader};
 use sha2::{Digest, Sha256};
 
 /// Lines of etcd.
@@ -18,15 +18,15 @@ pub fn snapshot(line: &str, name: &str) -> Vec<u8> {
 }
 
 /// What the verifier says.
-pub fn verify(bytes: &[u8]) -> Result<Facts, SnapshotError> {
-    verify_reader(bytes, Options::default())
+pub fn verify(bytes: &[u8]) -> Result<CheckedSnapshot, SnapshotError> {
+    verify_reader(bytes, VerifyOptions::default())
 }
 
 /// The facts, where there are any.
-pub fn database(facts: Facts) -> Database {
+pub fn database(facts: CheckedSnapshot) -> SnapshotDatabase {
     match facts.content {
-        Content::Verified(database) => *database,
-        Content::Unverified { reason } => panic!("unverified: {reason}"),
+        ContentCheck::Verified(database) => *database,
+        ContentCheck::Unverified { reason } => panic!("unverified: {reason}"),
     }
 }
 

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lifeboat_snapshot::{AlarmKind, ConfState, ContentHash, Database, RaisedAlarm, SnapshotMember};
+use lifeboat_snapshot::{AlarmKind, ConfState, ContentHash, RaisedAlarm, SnapshotDatabase, SnapshotMember};
 use xxhash_rust::xxh3::xxh3_128;
 
 /// Why a file was refused; in words, as nobody matches on it.
@@ -13,7 +13,7 @@ pub type RefusalWords = String;
 /// Everything read.
 #[derive(Default)]
 pub struct ReadDatabase {
-    pub facts: Database,
+    pub facts: SnapshotDatabase,
     /// Bucket, key, value, in order.
     pub entries: Vec<(Vec<u8>, Vec<u8>, Vec<u8>)>,
     /// Pages in use.
@@ -81,7 +81,8 @@ pub fn read(file: &[u8]) -> Result<ReadDatabase, RefusalWords> {
         deepest: 0,
     };
     let mut result = ReadDatabase::default();
-    let mut facts = Database { page_size: page_size as u32, total_pages: high_water, ..Database::default() };
+    let mut facts =
+        SnapshotDatabase { page_size: page_size as u32, total_pages: high_water, ..SnapshotDatabase::default() };
     let mut required = BTreeSet::from([&b"key"[..], b"meta", b"members"]);
     let buckets = slow.bucket(number(file, 32, 8))?;
     if buckets.windows(2).any(|pair| pair[0].1 >= pair[1].1) {
@@ -155,7 +156,7 @@ pub fn read(file: &[u8]) -> Result<ReadDatabase, RefusalWords> {
 }
 
 /// What one entry says.
-fn count(facts: &mut Database, bucket: &[u8], key: &[u8], value: &[u8]) -> Result<(), RefusalWords> {
+fn count(facts: &mut SnapshotDatabase, bucket: &[u8], key: &[u8], value: &[u8]) -> Result<(), RefusalWords> {
     facts.total_keys += 1;
     let big = |bytes: &[u8]| -> Result<i64, RefusalWords> {
         Ok(i64::from_be_bytes(bytes.get(..8).ok_or("short")?.try_into().map_err(|_| "short")?))

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use etcd_client::{CompactionOptions, DeleteOptions};
 use futures::future::try_join_all;
-use lifeboat_crds::journal::{Journal, Record};
+use lifeboat_crds::journal::{Journal, JournalRecord};
 use lifeboat_crds::mark::Outcome;
 use lifeboat_e2e::masters::{BuildKind, LIFEBOAT, TestMasters, VOLUME};
 use lifeboat_e2e::restores::{ENDS, HostRestores, OrderedRestore};
@@ -210,23 +210,23 @@ fn peer_url(node: &TestbedNode) -> String {
 
 /// What a journal tells once its restore is over; nothing before.
 fn read_end(journal: &Path) -> Result<Option<JournalTimes>> {
-    let Some(read) = read_journal::<Record>(journal)? else { return Ok(None) };
+    let Some(read) = read_journal::<JournalRecord>(journal)? else { return Ok(None) };
     let Journal::Entries { entries, good: _ } = read? else { bail!("another version wrote its journal") };
     let ended = entries.iter().find_map(|entry| match &entry.record {
-        Record::Ended { restore_id: _, outcome } => Some(*outcome),
+        JournalRecord::Ended { restore_id: _, outcome } => Some(*outcome),
         _ => None,
     });
     let Some(outcome) = ended else { return Ok(None) };
     ensure!(outcome == Outcome::Committed, "the old data was put back");
-    let staged = entries.iter().find(|entry| entry.record == Record::Staged).context("nothing was staged")?;
+    let staged = entries.iter().find(|entry| entry.record == JournalRecord::Staged).context("nothing was staged")?;
     let outage = outage_of(&entries).context("nothing was stopped")?;
-    let stopped = entries.iter().skip_while(|entry| entry.record != Record::IntendQuiesced);
+    let stopped = entries.iter().skip_while(|entry| entry.record != JournalRecord::IntendQuiesced);
     let begun = stopped.clone().next().map_or(0, |entry| entry.elapsed_millis);
     let steps = stopped.map(|entry| (kind(&entry.record), (entry.elapsed_millis - begun) as f64 / 1000.0)).collect();
     Ok(Some(JournalTimes { staging: Duration::from_millis(staged.elapsed_millis), outage, steps }))
 }
 
 /// The record's name, as it stands in the journal.
-fn kind(record: &Record) -> String {
+fn kind(record: &JournalRecord) -> String {
     serde_json::to_value(record).ok().and_then(|value| value["kind"].as_str().map(str::to_owned)).unwrap_or_default()
 }

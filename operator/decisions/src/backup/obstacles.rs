@@ -39,7 +39,7 @@ pub(super) fn obstacle_of(
             let since = unready_since(&status.conditions, now);
             match end_of_grace(since, now) {
                 Some(look_again) => BackupObstacle::Passing {
-                    outcome: ReadyState::troubled(Reason::LocationMissing, words),
+                    outcome: ReadyState::failing_for_now(Reason::LocationMissing, words),
                     look_again,
                 },
                 None => BackupObstacle::Final(TaskError::new(Reason::LocationMissing, words)),
@@ -84,13 +84,13 @@ fn obstacle_at(location: &EtcdBackupLocation, name: &str, first_seen: Timestamp,
             BackupObstacle::Final(TaskError::new(reason, words))
         } else {
             let words = format!("{words}; the location is probed once more before this backup fails");
-            BackupObstacle::Passing { outcome: ReadyState::troubled(reason, words), look_again }
+            BackupObstacle::Passing { outcome: ReadyState::failing_for_now(reason, words), look_again }
         };
     }
     // In its first minute: a Secret that is applied together with the backup may come a moment later.
     if ready.status == "False" && super::attempts::is_permanent(reason) {
         let look_again = after(now, GRACE);
-        return BackupObstacle::Passing { outcome: ReadyState::troubled(reason, words), look_again };
+        return BackupObstacle::Passing { outcome: ReadyState::failing_for_now(reason, words), look_again };
     }
     BackupObstacle::None
 }

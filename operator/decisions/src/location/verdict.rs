@@ -242,6 +242,6 @@ fn outcome(reason: Reason, message: &str, since: Timestamp, now: Timestamp) -> R
         | Reason::Restored
         | Reason::RolledBack
         | Reason::Cancelled
-        | Reason::Superseded => ReadyState::troubled(reason, message),
+        | Reason::Superseded => ReadyState::failing_for_now(reason, message),
     }
 }

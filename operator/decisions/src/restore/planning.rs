@@ -154,8 +154,11 @@ impl RestoreEvaluation<'_> {
             return self.under_way(&next);
         }
         let words = format!("no plan could be made on {node}: {}", error.message);
-        let outcome =
-            if is_permanent(reason) { ReadyState::failed(reason, words) } else { ReadyState::troubled(reason, words) };
+        let outcome = if is_permanent(reason) {
+            ReadyState::failed(reason, words)
+        } else {
+            ReadyState::failing_for_now(reason, words)
+        };
         self.waits(&outcome, pause.saturating_sub(waited).max(RECHECK))
     }
 

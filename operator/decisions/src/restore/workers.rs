@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use lifeboat_crds::restore::Workers;
+use lifeboat_crds::restore::WorkersStatus;
 use lifeboat_crds::{ConditionStatus, ConditionType, EtcdRestoreStatus, NodeName};
 
 use super::leases::{MOST_NAMED, leases_of_workers};
@@ -40,12 +40,12 @@ impl RestoreEvaluation<'_> {
         let (total, back) = (count(workers.len()), count(workers.len() - silent.len()));
         silent.truncate(MOST_NAMED);
         let restarts = self.status.workers.take().and_then(|workers| workers.restarts);
-        self.status.workers = Some(Workers { total, back, silent, restarts });
+        self.status.workers = Some(WorkersStatus { total, back, silent, restarts });
     }
 }
 
-pub(super) fn describe_workers(workers: Option<&Workers>) -> String {
-    let Some(Workers { total, back, silent, restarts }) = workers else {
+pub(super) fn describe_workers(workers: Option<&WorkersStatus>) -> String {
+    let Some(WorkersStatus { total, back, silent, restarts }) = workers else {
         return ". Restart the kubelets of the workers, one after another".to_owned();
     };
     let silent: Vec<&str> = silent.iter().map(NodeName::as_str).collect();

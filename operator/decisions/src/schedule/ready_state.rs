@@ -75,7 +75,7 @@ fn judge_location(location: &EtcdBackupLocation, name: &str, policy: &Retention)
             format!("backups go to location {name}; retention keeps: {}", describe_policy(policy)),
         ),
         "False" if is_true(conditions, ConditionType::Stalled) => ReadyState::failed(reason, words),
-        "False" => ReadyState::troubled(reason, words),
+        "False" => ReadyState::failing_for_now(reason, words),
         _unknown => ReadyState::waiting(reason, words),
     }
 }

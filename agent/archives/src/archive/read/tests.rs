@@ -33,7 +33,11 @@ async fn store(bytes: &[u8]) -> FaultyStore {
     store
 }
 
-async fn read(store: &FaultyStore, manifest: &Manifest, sink: Option<File>) -> Result<Facts, ArchiveReadError> {
+async fn read(
+    store: &FaultyStore,
+    manifest: &Manifest,
+    sink: Option<File>,
+) -> Result<CheckedSnapshot, ArchiveReadError> {
     let reading = ArchiveReadOptions { sink, ..ArchiveReadOptions::default() };
     read_archive(store, &key_name(), manifest, reading, &Arc::default(), &CancellationToken::new()).await
 }
@@ -45,7 +49,7 @@ async fn a_whole_archive_is_proven_and_its_snapshot_written() {
     let path = dir.path().join("snapshot.db");
     let facts = read(&store, &manifest(SNAPSHOT), Some(File::create(&path).unwrap())).await.unwrap();
     assert_eq!(std::fs::read(path).unwrap(), zstd::decode_all(SNAPSHOT).unwrap());
-    assert!(matches!(facts.content, Content::Verified(database) if database.revision == 203));
+    assert!(matches!(facts.content, ContentCheck::Verified(database) if database.revision == 203));
 }
 
 #[tokio::test]
@@ -119,7 +123,7 @@ async fn an_encrypted_archive_is_read_with_its_key_and_refused_without() {
             .await
     };
     let facts = read(Some(&key_of_it), &stored).await.unwrap();
-    assert!(matches!(facts.content, Content::Verified(database) if database.revision == 203));
+    assert!(matches!(facts.content, ContentCheck::Verified(database) if database.revision == 203));
     for (key, words) in [(None, "no key"), (Some(&stranger), "none of the keys")] {
         let error = read(key, &stored).await.unwrap_err().to_string();
         assert!(error.contains(words) && error.contains("--identity"), "{error}");

@@ -3,7 +3,7 @@
 use futures::TryStreamExt;
 use lifeboat_etcd::server::{LINES, RealEtcd};
 use lifeboat_etcd::snapshot::SnapshotLimits;
-use lifeboat_snapshot::{Content, verify_reader};
+use lifeboat_snapshot::{ContentCheck, verify_reader};
 use lifeboat_storage::{Fault, FaultyStore, MemoryStore, Operation};
 use rustix::process::Signal;
 use tokio::sync::Semaphore;
@@ -92,8 +92,8 @@ async fn what_is_stored_is_the_snapshot_that_was_proven() {
         let stored = bench.stored().await;
         assert_eq!(encoded.size, stored.len() as u64);
         let snapshot = zstd::decode_all(&stored[..]).unwrap();
-        assert_eq!(verify_reader(&snapshot[..], Options::default()).unwrap(), facts);
-        let Content::Verified(database) = &facts.content else { panic!("not verified: {facts:?}") };
+        assert_eq!(verify_reader(&snapshot[..], VerifyOptions::default()).unwrap(), facts);
+        let ContentCheck::Verified(database) = &facts.content else { panic!("not verified: {facts:?}") };
         assert_eq!(database.revision, bench.etcd.status().await.revision);
         assert_eq!(bench.progress.bytes(), Some((facts.size, facts.size)));
         // 25 MB of noise are four parts.
@@ -111,7 +111,7 @@ async fn a_store_that_stumbles_is_asked_again() {
     bench.store.plan(Operation::Complete, 1, Fault::LandThenFail(away()));
     let facts = bench.run(bench.transfer().await).await.unwrap().facts;
     let snapshot = zstd::decode_all(&bench.stored().await[..]).unwrap();
-    assert_eq!(verify_reader(&snapshot[..], Options::default()).unwrap(), facts);
+    assert_eq!(verify_reader(&snapshot[..], VerifyOptions::default()).unwrap(), facts);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -130,7 +130,7 @@ async fn a_slow_store_fills_the_spool_and_not_etcds_patience() {
     assert!(files >= 3, "{files} files");
     let facts = done.unwrap().facts;
     let snapshot = zstd::decode_all(&bench.stored().await[..]).unwrap();
-    assert_eq!(verify_reader(&snapshot[..], Options::default()).unwrap(), facts);
+    assert_eq!(verify_reader(&snapshot[..], VerifyOptions::default()).unwrap(), facts);
     assert!(!bench.spool.path().join("run").exists());
 }
 

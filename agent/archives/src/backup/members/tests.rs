@@ -3,7 +3,7 @@
 use lifeboat_etcd::server::{LINES, RealEtcd};
 use lifeboat_etcd::snapshot::{SnapshotLimits, SnapshotRequest, open_snapshot};
 use lifeboat_etcd::status::fetch_member;
-use lifeboat_snapshot::{CheckDepth, Content, MemoryScratch, Options, Verifier};
+use lifeboat_snapshot::{CheckDepth, ContentCheck, MemoryScratch, Verifier, VerifyOptions};
 use tokio_util::sync::CancellationToken;
 
 use super::*;
@@ -19,7 +19,7 @@ async fn compare(etcd: &RealEtcd, change: impl FnOnce(&mut MemberStatus)) -> Com
     let limits = SnapshotLimits { transfer: Duration::from_secs(60), no_progress: Duration::from_secs(20) };
     let request = SnapshotRequest { limits, bytes_per_second: None, require_leader: true };
     let mut stream = open_snapshot(&client, request).await.unwrap();
-    let options = Options { level: CheckDepth::Content, ..Options::default() };
+    let options = VerifyOptions { level: CheckDepth::Content, ..VerifyOptions::default() };
     let mut verifier = Verifier::with_hash_kv(options, Box::new(MemoryScratch::new(1 << 30)));
     stream.read_from(&etcd.database()).await.unwrap();
     while let Some(chunk) = stream.next_chunk().await.unwrap() {
@@ -30,7 +30,7 @@ async fn compare(etcd: &RealEtcd, change: impl FnOnce(&mut MemberStatus)) -> Com
     }
     drop(stream);
     let (facts, hash_kv) = verifier.finish_with_hash_kv().unwrap();
-    let Content::Verified(database) = facts.content else { panic!("not verified") };
+    let ContentCheck::Verified(database) = facts.content else { panic!("not verified") };
     let cancel = CancellationToken::new();
     let bounds = BackupBounds { deadline: tokio::time::Instant::now() + Duration::from_secs(120), cancel: &cancel };
     let revision = database.revision;
@@ -51,11 +51,11 @@ async fn put(etcd: &RealEtcd, key: &str, value: impl Into<Vec<u8>>) -> i64 {
 fn index() -> (HashKv, MemberHash) {
     let snapshot =
         zstd::decode_all(&include_bytes!("../../../../snapshot/tests/data/etcd-3.6-used.db.zst")[..]).unwrap();
-    let options = Options { level: CheckDepth::Content, ..Options::default() };
+    let options = VerifyOptions { level: CheckDepth::Content, ..VerifyOptions::default() };
     let mut verifier = Verifier::with_hash_kv(options, Box::new(MemoryScratch::new(1 << 30)));
     verifier.update(&snapshot).unwrap();
     let (facts, hash_kv) = verifier.finish_with_hash_kv().unwrap();
-    let Content::Verified(database) = facts.content else { panic!("not verified") };
+    let ContentCheck::Verified(database) = facts.content else { panic!("not verified") };
     let mut hash_kv = hash_kv.unwrap();
     let pair = HashedRevisions { revision: database.revision, compact_revision: database.compact_revision };
     let hash = hash_kv.compute(pair.revision, pair.compact_revision).unwrap();

@@ -66,7 +66,7 @@ async fn a_value_larger_than_the_window_is_proven_from_a_read_back() {
         UnpublishedArchive { store: &store, key: &key, manifest: &plain, progress: &progress, reading: &reading };
     let proven = prove_content(streamed.clone(), &archive, bounds).await.unwrap();
     assert_eq!((proven.level, &proven.shortfall), (VerificationLevel::Content, &None));
-    let Content::Verified(database) = proven.content else { panic!("not verified") };
+    let ContentCheck::Verified(database) = proven.content else { panic!("not verified") };
     assert_eq!(database.revision, etcd.status().await.revision);
 
     // Nobody here could decrypt it.

@@ -10,9 +10,9 @@ fn learner(id: u64, name: &str, url: &str) -> SnapshotMember {
     SnapshotMember { is_learner: true, ..listed(id, name, url) }
 }
 
-fn database(members: &[SnapshotMember], voters: Option<&[u64]>) -> Database {
+fn database(members: &[SnapshotMember], voters: Option<&[u64]>) -> SnapshotDatabase {
     let conf_state = voters.map(|voters| ConfState { voters: voters.to_vec(), learners: vec![] });
-    Database { members: members.to_vec(), conf_state, ..Database::default() }
+    SnapshotDatabase { members: members.to_vec(), conf_state, ..SnapshotDatabase::default() }
 }
 
 fn member(name: &str, url: &str) -> MemberAddress {
@@ -24,7 +24,12 @@ const B: &str = "https://b:2380";
 const C: &str = "https://c:2380";
 
 /// What is decided on m0 at A, as `name=url` in order, or the words of the refusal.
-fn chosen(file: &Database, here: Option<&Database>, named: &[MemberAddress], lost: &[&str]) -> Result<String, String> {
+fn chosen(
+    file: &SnapshotDatabase,
+    here: Option<&SnapshotDatabase>,
+    named: &[MemberAddress],
+    lost: &[&str],
+) -> Result<String, String> {
     let (file, here) = (StoredMembership::read(file, None), here.map(|here| StoredMembership::read(here, None)));
     let own = MemberAddress { name: "m0".into(), peer_urls: vec![A.into()] };
     let lost: Vec<String> = lost.iter().map(|name| (*name).to_owned()).collect();
@@ -91,7 +96,7 @@ fn what_this_masters_etcd_knew_last_is_held_against_the_file() {
     // Restored since: other ids, the same members. And an etcd without data tells nothing.
     let again = database(&[listed(7, "m1", B), listed(8, "m0", A)], Some(&[7, 8]));
     assert_eq!(chosen(&two, Some(&again), &[], &[]), chosen(&two, None, &[], &[]));
-    assert_eq!(chosen(&two, Some(&Database::default()), &[], &[]), chosen(&two, None, &[], &[]));
+    assert_eq!(chosen(&two, Some(&SnapshotDatabase::default()), &[], &[]), chosen(&two, None, &[], &[]));
 }
 
 #[test]

@@ -11,13 +11,13 @@ fn own(name: &str, url: &str) -> MemberAddress {
     MemberAddress { name: name.into(), peer_urls: vec![url.into()] }
 }
 
-fn database() -> Database {
-    Database {
+fn database() -> SnapshotDatabase {
+    SnapshotDatabase {
         revision: 50,
         cluster_version: Some("3.6.0".into()),
         members: vec![member(1, "m1", "https://b:2380"), member(0, "m0", "https://a:2380")],
         conf_state: Some(ConfState { voters: vec![0, 1], learners: vec![] }),
-        ..Database::default()
+        ..SnapshotDatabase::default()
     }
 }
 
@@ -26,7 +26,7 @@ fn minted(own: &MemberAddress, named: &[MemberAddress], highest_seen: Option<i64
 }
 
 fn minted_of(
-    database: &Database,
+    database: &SnapshotDatabase,
     own: &MemberAddress,
     (named, lost): (&[MemberAddress], &[String]),
     highest_seen: Option<i64>,
@@ -100,10 +100,10 @@ fn the_short_code_is_the_beginning_of_the_digest() {
 
 #[test]
 fn a_snapshot_without_members_is_refused() {
-    let empty = Database { members: vec![], ..database() };
+    let empty = SnapshotDatabase { members: vec![], ..database() };
     let own = own("m0", "https://a:2380");
     assert_eq!(minted_of(&empty, &own, (&[], &[]), None).unwrap_err(), OrderError::NoMembers);
-    let unwritten = Database { revision: 1, ..database() };
+    let unwritten = SnapshotDatabase { revision: 1, ..database() };
     assert_eq!(minted_of(&unwritten, &own, (&[], &[]), None).unwrap_err(), OrderError::Empty);
     assert!(matches!(minted(&own, &[], Some(i64::MAX - 5)), Err(OrderError::RevisionTooHigh(_))));
 }
