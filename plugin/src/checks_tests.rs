@@ -140,6 +140,8 @@ fn each_trouble_is_told_once_with_its_cure() {
     let gone = told(&[("Ready", "False", "ArchiveMissing", ""), ("Complete", "True", "Succeeded", "")]);
     let starting = told(&[("Ready", "Unknown", "Pending", "an agent tries it")]);
     let ended = json!({"spec": {"suspend": true}});
+    let unrehearsed = told(&[READY, ("Rehearsed", "False", "AgentUnavailable", "no agent opens backups")]);
+    let keyless = told(&[READY, ("Rebuildable", "False", "FilesMissing", "ca.key")]);
     let table: Vec<(ObservedInstallation, CheckArea, CheckResult, &str, &str)> = vec![
         (with(&|o| o.members = member(&silent)), CheckArea::Agents, NotWell, "silent", "is m1 up?"),
         (with(&|o| o.members = member(&no_leader)), CheckArea::Etcd, NotWell, "no leader", "lifeboat etcd validate"),
@@ -207,6 +209,8 @@ fn each_trouble_is_told_once_with_its_cure() {
             "backup nightly --wait",
         ),
         (with(&|o| o.schedules = schedule(&invalid)), CheckArea::Schedules, NotWell, "six fields", "spec.schedule"),
+        (with(&|o| o.schedules = schedule(&unrehearsed)), CheckArea::Schedules, NotWell, "no agent", "rehearsalfails"),
+        (with(&|o| o.schedules = schedule(&keyless)), CheckArea::Schedules, Notice, "ca.key", "notrebuildable"),
         (with(&|o| o.schedules = schedule(&ended)), CheckArea::Schedules, Notice, "suspended", ""),
         (
             with(&|o| o.schedules = Ok(ReadableObjects::default())),

@@ -14,7 +14,7 @@ use k8s_openapi::api::apps::v1::{DaemonSet, Deployment};
 use k8s_openapi::api::core::v1::{Node, Pod};
 use k8s_openapi::api::events::v1::Event;
 use kube::api::{DynamicObject, LogParams};
-use lifeboat_crds::{EtcdBackup, EtcdBackupLocation, EtcdBackupSchedule, EtcdMember, EtcdRestore};
+use lifeboat_crds::{EtcdBackup, EtcdBackupLocation, EtcdBackupSchedule, EtcdMember, EtcdRecovery, EtcdRestore};
 
 use crate::checks::examine;
 use crate::cli::PluginOutputFormat;
@@ -104,6 +104,7 @@ async fn add_objects(parts: &mut ReportContent, cluster: &ClusterConnection) {
     parts.add_objects("etcdbackuplocations", cluster.list::<EtcdBackupLocation>("").await);
     parts.add_objects("etcdmembers", cluster.list::<EtcdMember>("").await);
     parts.add_objects("etcdrestores", cluster.list::<EtcdRestore>("").await);
+    parts.add_objects("etcdrecoveries", cluster.list::<EtcdRecovery>("").await);
     parts.add_objects("events", cluster.list::<Event>("").await);
     parts.add_objects("pods", cluster.list::<Pod>(PARTS).await);
     parts.add_objects("daemonsets", cluster.list::<DaemonSet>(PARTS).await);
@@ -121,7 +122,10 @@ async fn add_logs(
     let Some(Ok(pods)) = pods else { return };
     for pod in &pods.items {
         let name = pod.metadata.name.as_deref().unwrap_or_default();
-        let containers = pod.status.iter().flat_map(|status| status.container_statuses.iter().flatten());
+        let containers = pod
+            .status
+            .iter()
+            .flat_map(|status| status.init_container_statuses.iter().chain(&status.container_statuses).flatten());
         for container in containers {
             for previous in [false, true].into_iter().take(if container.restart_count > 0 { 2 } else { 1 }) {
                 let parameters = LogParams {

@@ -69,9 +69,20 @@ fn of_schedule(schedule: &EtcdBackupSchedule, observed: &ObservedInstallation) -
             format!("schedule {name} is suspended and starts no backups by itself"),
         ));
     }
+    if let Some(failed) = failed(&status.conditions, ConditionType::Rehearsed).filter(|_| !schedule.spec.suspend) {
+        let finding = format!("the rehearsal of schedule {name} failed, or cannot run: {}", failed.message);
+        let cure = page!("docs/runbook.md#lifeboatrehearsalfails");
+        checks.push(HealthCheck::not_well(CheckArea::Schedules, finding, cure));
+    }
     if checks.is_empty() {
         let last = success.map_or_else(|| "no backup yet".to_owned(), |age| format!("last good backup {age} ago"));
         checks.push(HealthCheck::well(CheckArea::Schedules, format!("schedule {name}: {last}")));
+    }
+    // A notice only: whoever keeps the masters' keys elsewhere has done nothing wrong.
+    if let Some(lacking) = failed(&status.conditions, ConditionType::Rebuildable) {
+        let finding = format!("backups of schedule {name} are not enough to rebuild the masters: {}", lacking.message);
+        let cure = page!("docs/runbook.md#lifeboatnotrebuildable");
+        checks.push(HealthCheck::notice(CheckArea::Schedules, finding).cured_by(cure));
     }
     checks.extend(missed(schedule, observed));
     checks
