@@ -76,7 +76,9 @@ spec:
             description: >-
               See `kubectl -n {{ $namespace }} get etcdb -l etcd.lifeboat.dev/schedule={{ "{{ $labels.schedule }}" }} -o wide`.
         - alert: LifeboatNotRebuildable
-          expr: max by (cluster, schedule, reason) (lifeboat_schedule_rebuildable{namespace="{{ $namespace }}"}) == 0
+          expr: |-
+            max by (cluster, schedule, reason) (lifeboat_schedule_rebuildable{namespace="{{ $namespace }}"}) == 0
+            unless on (cluster, schedule) lifeboat_schedule_suspended{namespace="{{ $namespace }}"} == 1
           for: 15m
           labels: {severity: warning, namespace: {{ $namespace }}}
           annotations:

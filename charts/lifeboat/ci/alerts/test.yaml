@@ -7,6 +7,8 @@ tests:
     input_series:
       - {series: 'lifeboat_schedule_rebuildable{namespace="lifeboat", schedule="plain", reason="EncryptionKeyMissing"}', values: "0x30"}
       - {series: 'lifeboat_schedule_rebuildable{namespace="lifeboat", schedule="sealed", reason="Succeeded"}', values: "1x30"}
+      - {series: 'lifeboat_schedule_rebuildable{namespace="lifeboat", schedule="paused", reason="FilesMissing"}', values: "0x30"}
+      - {series: 'lifeboat_schedule_suspended{namespace="lifeboat", schedule="paused"}', values: "1x30"}
     promql_expr_test:
       - expr: 'count by (reason) (ALERTS{alertname="LifeboatNotRebuildable", alertstate="firing"})'
         eval_time: 20m
