@@ -9,6 +9,8 @@ PROFILE := release
 DIST    := target/$(TARGET)/$(PROFILE)
 # Tests and the demo run these binaries; `make e2e BIN_DIR=target/debug` is quicker while you work.
 BIN_DIR ?= $(DIST)
+# Where the scripts find what `make dist` built, whatever PROFILE is.
+images release-programs cluster-test rebuild-test upgrade-test: export LIFEBOAT_BIN_DIR = $(abspath $(DIST))
 
 .PHONY: help
 help: ## what there is
@@ -73,10 +75,18 @@ release: release-programs ## the files of a release, in target/dist: images and 
 	@hack/release.sh manifests
 
 .PHONY: release-test
-release-test: tools ## installs from the files of `make release`, and backs up with them
+release-test: tools release ## installs from the files of `make release`, through a registry and on real masters, and backs up with them
 	@hack/build-tools.sh crane
 	cargo build --workspace --all-targets --locked
 	@hack/release-test.sh
+	@for file in target/dist/lifeboat-$$(hack/project.sh version).tgz target/dist/install.yaml; do \
+	  LIFEBOAT_CHART=$$PWD/$$file hack/cluster.sh test healthy || exit 1; \
+	done
+
+.PHONY: cargo-install-test
+cargo-install-test: tools ## `cargo install --git` of the last commit; what it installs backs up and recovers a namespace
+	cargo install --locked --git file://$(CURDIR) --profile $(PROFILE) --target-dir target/installing --root target/installed --force $(DIST_PACKAGES)
+	LIFEBOAT_BIN_DIR=$(abspath target/installed/bin) hack/process-tier.sh scheduled_backup recover_namespace
 
 .PHONY: arm64-test
 arm64-test: tools ## builds programs and images for arm64, and backs up with them under emulation
@@ -166,6 +176,10 @@ cluster-test: tools images ## Lifeboat installed by Helm on a new cluster, and i
 rebuild-test: tools images ## all masters are lost, and `lifeboat rebuild` builds new ones: under old and new names, killed at every step, from files
 	cargo build --workspace --all-targets --locked
 	@hack/cluster/rebuild-test.sh
+
+.PHONY: upgrade-test
+upgrade-test: tools images ## from the last release to today's programs on real masters: while a schedule runs, and while a restore does
+	@hack/cluster/upgrade-test.sh
 
 .PHONY: deny
 deny: ## licences and sources of dependencies

@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # Runs the Lua of examples/gitops/argocd-cm.yaml with what Argo CD gives it, on an object for each situation that the manual tells, and
 # expects the health that goes with what kstatus makes of it. Called by `make argocd`.
+#
+#   hack/argocd.sh judge    prints name and health of each object in the JSON list that it reads
 set -euo pipefail
 cd "$(dirname "$0")/.."
 testbed=${LIFEBOAT_TESTBED:-$PWD/target/testbed}
@@ -8,12 +10,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 # Argo CD speaks Lua 5.1.
-if ! command -v lua5.1 > /dev/null; then
-  sudo=()
-  [ "$(id -u)" = 0 ] || sudo=(sudo)
-  "${sudo[@]}" apt-get update -qq
-  "${sudo[@]}" apt-get install -y -qq --no-install-recommends lua5.1 > /dev/null
-fi
+hack/install-deps.sh lua5.1 >&2
 
 # As Argo CD reads it: the ConfigMap's own text, and in the actions a text within it. Helm is the one tool at hand that reads YAML.
 mkdir -p "$work/chart/templates"
@@ -38,20 +35,35 @@ jq -r '.health.EtcdBackup' "$work/lua.json" > "$work/health.lua"
 jq -r '.discovery' "$work/lua.json" > "$work/discovery.lua"
 jq -r '.action' "$work/lua.json" > "$work/action.lua"
 
+cat > "$work/sandbox.lua" << 'END'
+-- What Argo CD leaves open: the basic functions, tables, and two functions of the time.
+local safe_os = {time = os.time, date = os.date}
+return function(name, object)
+  local chunk = assert(loadfile(arg[1] .. "/" .. name))
+  setfenv(chunk, {obj = object, ipairs = ipairs, pairs = pairs, tostring = tostring, type = type, table = table, os = safe_os,
+    require = function(module) assert(module == "os", module); return safe_os end})
+  return chunk()
+end
+END
+
+if [ "${1:-}" = judge ]; then
+  jq -r 'def lua:
+      if type == "object" then "{" + (to_entries | map("[ \(.key | lua) ] = \(.value | lua)") | join(", ")) + "}"
+      elif type == "array" then "{" + (map(lua) | join(", ")) + "}"
+      elif type == "string" then "[====[\(.)]====]"
+      elif type == "null" then "nil"
+      else tostring end;
+    .items[] | "print(\(.metadata.name | lua), dofile(arg[1] .. \"/sandbox.lua\")(\"health.lua\", \(lua)).status)"' |
+    lua5.1 - "$work"
+  exit
+fi
+
 # A line a situation: situation, status and reason of Ready, marker, kstatus.
 awk -F ' *[|] *' '/^[|]/ && $3 ~ /^(True|False|Unknown)\// {split($3, ready, "/"); print $2 "\t" ready[1] "\t" ready[2] "\t" $4 "\t" $5}' \
   docs/situations.md docs/restore-situations.md > "$work/situations"
 
 cat > "$work/test.lua" << 'END'
-local directory = arg[1]
--- What Argo CD leaves open: the basic functions, tables, and two functions of the time.
-local safe_os = {time = os.time, date = os.date}
-local function run(name, object)
-  local chunk = assert(loadfile(directory .. "/" .. name))
-  setfenv(chunk, {obj = object, ipairs = ipairs, pairs = pairs, tostring = tostring, type = type, table = table, os = safe_os,
-    require = function(module) assert(module == "os", module); return safe_os end})
-  return chunk()
-end
+local run = dofile(arg[1] .. "/sandbox.lua")
 local healths = {Current = "Healthy", InProgress = "Progressing", Failed = "Degraded"}
 local seen, failed = 0, 0
 local function expect(situation, object, expected)
@@ -62,7 +74,7 @@ local function expect(situation, object, expected)
     print(situation .. ": " .. tostring(health.status) .. ", expected " .. expected)
   end
 end
-for line in io.lines(directory .. "/situations") do
+for line in io.lines(arg[1] .. "/situations") do
   local situation, status, reason, marker, kstatus = line:match("^(.-)\t(.-)\t(.-)\t(.-)\t(.-)$")
   local conditions = {{type = marker, status = "True"}, {type = "Ready", status = status, reason = reason, message = situation}}
   if kstatus == "Failed" then conditions[3] = {type = "Stalled", status = "True"} end

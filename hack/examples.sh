@@ -64,6 +64,8 @@ done
 if git cat-file -e "$released:charts/lifeboat" 2> /dev/null; then
   git archive "$released" charts | tar --extract --directory "$work"
   helm() { "$tools/helm" "$@" --namespace upgraded > "$work/said" 2>&1 || die "helm $1: $(cat "$work/said")"; }
+  # The release does not know this kind: the upgrade must bring it.
+  "$tools/kubectl" delete crd etcdrecoveries.etcd.lifeboat.dev > /dev/null
   helm install lifeboat "$work/charts/lifeboat" --create-namespace --take-ownership --force-conflicts --set userRoles.create=false,operator.replicas=3,log.level=debug
   helm upgrade lifeboat charts/lifeboat --reset-then-reuse-values
   said=$("$tools/kubectl" --namespace upgraded get deployment lifeboat-operator --output jsonpath='{.spec.replicas} {.spec.template.spec.containers[0].env[*].value}')

@@ -38,6 +38,7 @@ stage "formatting" cargo fmt --all -- --check
 stage "lints" cargo clippy --workspace --all-targets --locked -- -D warnings
 stage "generated files are current" hack/generated.sh
 stage "charts" hack/charts.sh
+stage "Argo CD" hack/argocd.sh
 workflows() { hack/build-tools.sh actionlint && "${LIFEBOAT_TESTBED:-target/testbed}/bin/actionlint"; }
 stage "workflows" workflows
 # Not among the packages of the toolchain, and minutes to build: where somebody has it, it is asked.
@@ -49,6 +50,8 @@ fi
 echo "== advisories on dependencies: left out, only GitHub's workflow has their database"
 # Everything but the process tier, the S3 conformance suite against a real server included.
 stage "unit and component tests" cargo test --workspace --exclude lifeboat-e2e --exclude lifeboat-testbed --lib --bins --test '*' --locked --no-fail-fast
+
+stage "examples" hack/examples.sh
 
 # The process tier runs on the programs that are there already.
 stage "process tier" env LIFEBOAT_BIN_DIR="$PWD/target/debug" LIFEBOAT_LANES=3 hack/process-tier.sh

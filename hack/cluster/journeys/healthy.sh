@@ -1,0 +1,14 @@
+#!/usr/bin/env bash
+# GitOps tools call what was installed healthy: Argo CD by the Lua of the examples, and Flux by kstatus, with which Helm waits too.
+# A schedule that cannot be followed is healthy to neither.
+. "$(dirname "$0")/../journey.sh"
+healths() { k get "$1" --output json | "$root/hack/argocd.sh" judge; }
+all_healthy() { [ "$(healths etcdbs,etcdbl,etcdm,etcdb | cut -f 2 | sort -u)" = Healthy ]; }
+backups() { helm upgrade backups "$root/charts/lifeboat-backups" --namespace $namespace --wait=watcher --reuse-values "$@"; }
+healths etcdbs > /dev/null
+PAUSE=2 eventually 90 "Argo CD to call everything healthy" all_healthy
+backups --timeout 60s > /dev/null || fail "kstatus does not call location and schedule current"
+
+refused "EtcdBackupSchedule" backups --timeout 15s --set "schedules.$schedule.template.spec.locationRef.name=nowhere"
+[ "$(healths etcdbs | cut -f 2)" != Healthy ] || fail "a schedule without its location is healthy"
+backups --timeout 60s --set "schedules.$schedule.template.spec.locationRef.name=store" > /dev/null || fail "it is not current again"
