@@ -101,14 +101,10 @@ shows_no_key() {
     fail "others than root read a key"
 }
 
-# The program of the last release, unoptimised, and the location as it reads it.
+# The program of the last release, and the location as it reads it.
 build_release() {
-  local sources=$root/target/released
-  mkdir -p "$sources"
-  git -C "$root" archive "$("$root/hack/project.sh" released)" | tar --extract --directory "$sources"
-  (cd "$sources" && cargo build --quiet --locked --package lifeboat-agent --config profile.dev.debug=false --config profile.dev.incremental=false \
-    --config 'profile.dev.package."*".opt-level=0' --config profile.dev.package.lifeboat-protocol.opt-level=0)
-  cp "$sources/target/debug/lifeboat" "$kit/released"
+  "$root/hack/released.sh"
+  cp "$root/target/released/bin/lifeboat" "$kit/released"
   cp "$store/ca.crt" "$kit/ca.pem"
   printf 'AWS_ACCESS_KEY_ID=cluster\nAWS_SECRET_ACCESS_KEY=cluster-tier\n' > "$kit/keys"
   k get etcdbl/store --output json |
