@@ -1,7 +1,10 @@
-//! The page of faults names a test for each: each of them exists and is run.
+//! What the manual says of tests holds: each test that the page of faults names exists and is run, and each block of
+//! commands is typed by a test, or says why not.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stdout)]
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
+
+use lifeboat_e2e::pages::{code_blocks, commands};
 
 const FAULTS: &str = include_str!("../../docs/faults.md");
 
@@ -41,4 +44,66 @@ fn every_fault_is_shown_by_a_test_that_exists() {
             assert!(is_test || is_called, "{function} of {file} is never run");
         }
     }
+}
+
+/// Pages whose blocks are not all marked.
+const UNCHECKED: [&str; 3] = ["one-object.md", "all-masters-lost.md", "take-over.md"];
+
+fn files_in(directory: PathBuf) -> impl Iterator<Item = PathBuf> {
+    std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).filter(|path| path.is_file())
+}
+
+#[test]
+fn every_block_of_commands_is_typed_by_a_test_or_says_why_not() {
+    let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+    let read = |path: &Path| std::fs::read_to_string(path).unwrap();
+    let tests: Vec<String> = files_in(workspace.join("e2e/tests")).map(|path| read(&path)).collect();
+    // Tests have it type the step that stops a control plane.
+    let shared = read(&workspace.join("e2e/src/pages.rs"));
+    let pages = files_in(workspace.join("docs/how-to")).chain([workspace.join("docs/tutorial.md")]);
+    let (mut typed, mut wrong) = (0, vec![]);
+    for page in pages.filter(|page| !UNCHECKED.iter().any(|name| page.ends_with(name))) {
+        let name = page.strip_prefix(workspace).unwrap().display().to_string();
+        let readers: Vec<&String> = tests.iter().filter(|test| test.contains(&format!("{name}\")"))).collect();
+        let is_typed = |mark: &str| {
+            let mark = format!("\"{mark}\"");
+            readers.iter().any(|test| test.contains(&mark) || (test.contains("stop_by(") && shared.contains(&mark)))
+        };
+        for block in code_blocks(&read(&page)) {
+            let place = format!("{name}:{}", block.line);
+            match block.comment.as_deref().and_then(|comment| comment.split_once(": ")) {
+                Some(("try", mark)) if is_typed(mark) => typed += 1,
+                Some(("try", mark)) => wrong.push(format!("{place}: no test that reads this page types {mark:?}")),
+                Some(("not tried", _reason)) => {}
+                _ if block.language == "console" => {
+                    wrong.push(format!("{place}: put <!-- try: MARK --> or <!-- not tried: REASON --> above it"));
+                }
+                _ => {}
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(typed >= 50, "only {typed} blocks were found");
+}
+
+#[test]
+fn commands_are_told_from_their_output() {
+    let page = "1. Step:
+
+   <!-- try: all kinds -->
+   ```console
+   # one \\
+       --flag
+   output
+     indented output
+   $ two <<'YAML'
+   spec:
+     # a comment
+   YAML
+   $ three '{
+       }'
+   ```
+";
+    let expected = ["one      --flag", "two <<'YAML'\nspec:\n  # a comment\nYAML", "three '{\n    }'"];
+    assert_eq!(commands(page, "all kinds"), expected);
 }
