@@ -1,17 +1,20 @@
 //! EtcdRecoveries on real components, beginning with the example: who may write one, what its account may do, and that
-//! it writes only what was approved, once.
+//! it writes only what was approved, once. And `diff` and `recover` where webhooks, quotas and controllers have a say.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stdout)]
 
+use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use lifeboat_e2e::cluster::{ClusterSetup, TestCluster, condition, is_condition};
 use lifeboat_e2e::kstatus::{Kstatus, kstatus};
 use lifeboat_e2e::manifests::backup;
+use lifeboat_e2e::plugin_user::{PluginUser, register_agents};
 use lifeboat_e2e::stock_tools::run;
 use lifeboat_e2e::wait::eventually;
 use lifeboat_testbed::TestbedOptions;
 use serde_json::{Value, json};
+use tokio::io::{AsyncBufReadExt, BufReader};
 
 const EXAMPLE: &str = include_str!("../../examples/recovery.yaml");
 /// The one that the example names.
@@ -187,5 +190,233 @@ async fn whoever_writes_it_needs_every_right_that_it_uses(cluster: &TestCluster)
         })
         .await?;
     }
+    Ok(())
+}
+
+/// A shop whose toys are converted by a webhook: `fur` of v1 is `coat` of v2.
+const CONVERTING_SHOP: &str = r#"
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: toys.shop.example.org}
+spec:
+  group: shop.example.org
+  scope: Namespaced
+  names: {kind: Toy, plural: toys, singular: toy}
+  conversion: {strategy: Webhook, webhook: {conversionReviewVersions: [v1], clientConfig: CLIENT}}
+  versions:
+  - name: v1
+    served: true
+    storage: false
+    schema: {openAPIV3Schema: {type: object, properties: {fur: {type: string}}}}
+  - name: v2
+    served: true
+    storage: true
+    schema: {openAPIV3Schema: {type: object, properties: {coat: {type: string}}}}
+---
+{apiVersion: v1, kind: Namespace, metadata: {name: shop, labels: {team: toys}}}
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: settings, namespace: shop, labels: {app: web}}}
+---
+{apiVersion: v1, kind: Secret, metadata: {name: payment, namespace: shop}, stringData: {key: secret}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: web, namespace: shop},
+  spec: {type: NodePort, ports: [{name: a, port: 80, nodePort: 30080}, {name: b, port: 81, nodePort: 30081}]}}
+---
+{apiVersion: shop.example.org/v2, kind: Toy, metadata: {name: bear, namespace: shop}, coat: brown}
+"#;
+/// What the toy's operator would make. A controller writes to the claim as soon as it exists.
+const OF_THE_TOY: &str = r#"
+apiVersion: v1
+kind: PersistentVolume
+metadata: {name: data}
+spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], hostPath: {path: /tmp/volume}}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data, namespace: shop, ownerReferences: [OWNER]}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web, namespace: shop, ownerReferences: [OWNER]}
+spec:
+  selector: {matchLabels: {run: web}}
+  template: {metadata: {labels: {run: web}}, spec: {containers: [{name: web, image: "nginx:1"}]}}
+---
+{apiVersion: shop.example.org/v2, kind: Toy, metadata: {name: doll, namespace: shop, ownerReferences: [OWNER]},
+  coat: red}
+"#;
+/// The namespace as somebody made it anew, with no room for Secrets, and a webhook that refuses ConfigMaps.
+const STRICT_SHOP: &str = r#"
+apiVersion: v1
+kind: Namespace
+metadata: {name: shop}
+---
+{apiVersion: v1, kind: ResourceQuota, metadata: {name: tight, namespace: shop}, spec: {hard: {secrets: "0"}}}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata: {name: strict}
+webhooks:
+- name: strict.example.org
+  sideEffects: None
+  admissionReviewVersions: [v1]
+  clientConfig: CLIENT
+  namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: shop}}
+  rules: [{apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [configmaps]}]
+"#;
+
+/// Converts toys, and admits nothing.
+fn answer_review(request: &Value) -> Value {
+    let Some(toys) = request["objects"].as_array() else {
+        return json!({"allowed": false, "status": {"code": 403, "message": "settings cannot be made on Fridays"}});
+    };
+    let version = &request["desiredAPIVersion"];
+    let (old, new) = if version == "shop.example.org/v2" { ("fur", "coat") } else { ("coat", "fur") };
+    let convert =
+        |toy: &Value| json!({"apiVersion": version, "kind": "Toy", "metadata": toy["metadata"], new: toy[old]});
+    json!({"result": {"status": "Success"}, "convertedObjects": toys.iter().map(convert).collect::<Vec<_>>()})
+}
+
+/// Applies it until it is taken: a kind is served a moment after its definition.
+async fn apply_text(cluster: &TestCluster, text: &str) -> Result<String> {
+    let apply = async || cluster.bed.kubectl_with_input(&["apply", "-f", "-"], text).await.map(Some);
+    eventually("objects to be taken", LIMIT, apply).await
+}
+
+async fn field(cluster: &TestCluster, object: &str, path: &str) -> Result<String> {
+    kubectl(cluster, &format!("-n shop get {object} -o jsonpath={{{path}}}")).await
+}
+
+#[tokio::test]
+async fn webhooks_quotas_and_controllers_have_their_say() -> Result<()> {
+    let bed = TestbedOptions { masters: 1, ..TestbedOptions::default() };
+    let cluster = TestCluster::start(ClusterSetup { restores: true, bed, ..ClusterSetup::named("webhooks") }).await?;
+    let (_kubelets, webhooks) = (register_agents(&cluster).await?, cluster.bed.webhook_server(answer_review).await?);
+    let client = webhooks.client_config.to_string();
+    apply_text(&cluster, &CONVERTING_SHOP.replace("CLIENT", &client)).await?;
+    // The bear stays stored as v2, the doll is stored as v1.
+    let stores = |at: u8| json!({"op": "replace", "path": format!("/spec/versions/{at}/storage"), "value": at == 0});
+    kubectl(&cluster, &format!("patch crd toys.shop.example.org --type=json -p {}", json!([stores(0), stores(1)])))
+        .await?;
+    let owner = json!({"apiVersion": "shop.example.org/v2", "kind": "Toy", "name": "bear", "controller": true,
+        "uid": field(&cluster, "toy/bear", ".metadata.uid").await?});
+    apply_text(&cluster, &OF_THE_TOY.replace("OWNER", &owner.to_string())).await?;
+    kubectl(&cluster, "-n shop wait --for=jsonpath={.status.phase}=Bound pvc/data --timeout=60s").await?;
+    cluster.create_location("plain").await?;
+    cluster.apply(&backup("before", "plain")).await?;
+    cluster.wait_for("etcdb", "before", LIMIT, |found| is_condition(found, "Complete", "True")).await?;
+
+    let admin = PluginUser::new(&cluster, cluster.bed.kubeconfig())?;
+    admin.lifeboat("recover before cm/a --identity no-such-file", 2, &["before is pinned now"]).await?;
+    let mut open = admin.command(&["lifeboat", "open", "before"]).stdout(Stdio::piped()).spawn()?;
+    let mut lines = BufReader::new(open.stdout.take().context("no output")?).lines();
+    let opened = loop {
+        let line = lines.next_line().await?.context("it was not opened")?;
+        if let Some((_, path)) = line.split_once("LIFEBOAT_OPENED=") {
+            break path.to_owned();
+        }
+    };
+    let read = ["--kubeconfig", &opened, "-n", "shop", "get", "toys.v1.shop.example.org/doll", "-o", "yaml"];
+    admin.kubectl(&read).await?.ended(0, &["fur: red"])?;
+    let from = format!("-n shop --opened {opened}");
+    diff_shows_what_is_asked_for(&cluster, &admin, &from).await?;
+    refusals_hold_up_nothing_else(&cluster, &admin, &from, &client).await?;
+    a_namespace_admin_keeps_what_is_free(&cluster, &from).await?;
+    open.kill().await?;
+    cluster.shutdown().await
+}
+
+async fn diff_shows_what_is_asked_for(cluster: &TestCluster, admin: &PluginUser<'_>, from: &str) -> Result<()> {
+    admin
+        .lifeboat(&format!("diff {from} crd/toys.shop.example.org toy/bear toy/doll"), 0, &["Nothing differs"])
+        .await?;
+    for line in [
+        r#"-n shop patch toy/bear --type=merge -p {"coat":"white"}"#,
+        "-n shop set image deploy/web web=nginx:2",
+        "-n shop create configmap later",
+        "-n shop label configmap later app=web",
+    ] {
+        kubectl(cluster, line).await?;
+    }
+    for (what, code, words) in [
+        ("", 0, r#"coat: "brown" -> "white""#),
+        ("deploy/web", 0, r#"containers[web].image: "nginx:1" -> "nginx:2""#),
+        ("-l app=web", 0, "added    ConfigMap shop/later"),
+        ("cm/later", 0, "added    ConfigMap shop/later"),
+        ("cm/never", 1, "there is no ConfigMap shop/never"),
+        ("lease/a", 2, "is not compared or taken back"),
+    ] {
+        admin.lifeboat(&format!("diff {from} {what}"), code, &[words]).await?;
+    }
+    Ok(())
+}
+
+async fn refusals_hold_up_nothing_else(
+    cluster: &TestCluster,
+    admin: &PluginUser<'_>,
+    from: &str,
+    client: &str,
+) -> Result<()> {
+    kubectl(cluster, "delete namespace shop --wait=false").await?;
+    eventually("the namespace to go", LIMIT, async || anyhow::Ok((!exists(cluster, "ns/shop").await?).then_some(())))
+        .await?;
+    kubectl(cluster, "delete crd/toys.shop.example.org pv/data").await?;
+    apply_text(cluster, &STRICT_SHOP.replace("CLIENT", client)).await?;
+    let await_refusal = async |object: &str, refusal: Option<&str>| {
+        eventually(object, LIMIT, async || {
+            match (kubectl(cluster, &format!("-n shop create {object} probe --dry-run=server")).await, refusal) {
+                (Err(error), Some(words)) if format!("{error:#}").contains(words) => Ok(Some(())),
+                (Ok(_), None) => Ok(Some(())),
+                (answer, _) => Err(answer),
+            }
+        })
+        .await
+    };
+    await_refusal("configmap", Some("Fridays")).await?;
+    await_refusal("secret generic", Some("exceeded quota")).await?;
+
+    let printed = admin.lifeboat(&format!("recover {from} -o json"), 0, &["values of Secrets", "left out"]).await?;
+    ensure!(printed.json()?["kind"] == "List");
+    let recover = format!("recover {from} --approve");
+    let said = admin.lifeboat(&recover, 1, &["leave    Namespace shop", "type the same command again"]).await?.out;
+    let failed: Vec<&str> = said.lines().filter(|line| line.starts_with("FAILED")).collect();
+    let [settings, payment] = failed[..] else { anyhow::bail!("{said}") };
+    ensure!(settings.contains("ConfigMap shop/settings") && settings.contains("cannot be made on Fridays"), "{said}");
+    ensure!(payment.contains("Secret shop/payment") && payment.contains("exceeded quota: tight"), "{said}");
+    let coats = field(cluster, "toys.v2.shop.example.org", ".items[*].coat").await?;
+    ensure!(coats == "brown red", "the toys have the coats {coats:?}");
+    let owner = field(cluster, "pvc/data", ".metadata.ownerReferences[*].uid").await?;
+    ensure!(owner == field(cluster, "toy/bear", ".metadata.uid").await?, "the claim has the owner {owner:?}");
+
+    kubectl(cluster, "-n shop delete quota/tight validatingwebhookconfiguration/strict").await?;
+    await_refusal("configmap", None).await?;
+    await_refusal("secret generic", None).await?;
+    admin.lifeboat(&recover, 0, &["2 objects are now as in the backup"]).await?;
+    admin.lifeboat(&format!("{recover} --replace"), 0, &["1 object is now as in the backup"]).await?;
+    ensure!(field(cluster, "ns/shop", ".metadata.labels.team").await? == "toys");
+    admin.lifeboat(&format!("{recover} --replace"), 0, &["There is nothing to do."]).await.map(drop)
+}
+
+/// Who may not list the Services of other namespaces learns from refusals what they have taken.
+async fn a_namespace_admin_keeps_what_is_free(cluster: &TestCluster, from: &str) -> Result<()> {
+    let jo = PluginUser::account(cluster, "jo", None).await?;
+    let address = field(cluster, "service/web", ".spec.clusterIP").await?;
+    for line in [
+        &format!("-n shop create rolebinding jo --clusterrole=admin --serviceaccount={}:jo", cluster.namespace),
+        "-n shop delete service web",
+    ] {
+        kubectl(cluster, line).await?;
+    }
+    let other = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "other", "namespace": "default"},
+        "spec": {"type": "NodePort", "clusterIP": address, "ports": [{"port": 80, "nodePort": 30081}]}});
+    apply_text(cluster, &other.to_string()).await?;
+    let lost = [format!("another Service has {address} now"), "another Service has 30081 now".to_owned()];
+    let said = jo.lifeboat(&format!("recover {from} service/web --approve"), 0, &[&lost[0], &lost[1]]).await?;
+    ensure!(
+        !said.out.contains("missing right") && field(cluster, "svc/web", ".spec.ports[0].nodePort").await? == "30080"
+    );
+    let said = jo.lifeboat(&format!("diff {from}"), 0, &["toys.shop.example.org"]).await?;
+    ensure!(said.out.matches("missing right").count() == 1 && !said.out.contains("nodes"), "{}", said.out);
     Ok(())
 }

@@ -18,64 +18,7 @@ const LOCATION: &str =
     "kind: EtcdBackupLocation\nmetadata: {name: offsite}\nspec: {directory: {mount: shelf, path: /root/shelf}}\n";
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// What a shop has. Nothing answers the two webhooks.
-const SHOP: &str = r#"
-apiVersion: apiextensions.k8s.io/v1
-kind: CustomResourceDefinition
-metadata: {name: toys.shop.example.org}
-spec:
-  group: shop.example.org
-  scope: Namespaced
-  names: {kind: Toy, plural: toys, singular: toy}
-  versions:
-  - name: v1
-    served: true
-    storage: true
-    schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
----
-apiVersion: v1
-kind: Namespace
-metadata: {name: shop, labels: {team: toys}}
----
-{apiVersion: v1, kind: ConfigMap, metadata: {name: settings, namespace: shop}, data: {a: "1"}}
----
-{apiVersion: v1, kind: Secret, metadata: {name: payment, namespace: shop}, stringData: {key: secret}}
----
-{apiVersion: v1, kind: Service, metadata: {name: web, namespace: shop},
-  spec: {type: NodePort, selector: {app: web}, ports: [{port: 80}]}}
----
-apiVersion: apps/v1
-kind: Deployment
-metadata: {name: web, namespace: shop}
-spec:
-  replicas: 2
-  selector: {matchLabels: {app: web}}
-  template: {metadata: {labels: {app: web}}, spec: {containers: [{name: web, image: nginx}]}}
----
-apiVersion: batch/v1
-kind: CronJob
-metadata: {name: report, namespace: shop}
-spec:
-  schedule: "0 0 1 1 *"
-  jobTemplate: {spec: {template: {spec: {restartPolicy: Never, containers: [{name: report, image: nginx}]}}}}
----
-apiVersion: v1
-kind: PersistentVolume
-metadata: {name: volume}
-spec:
-  capacity: {storage: 1Gi}
-  accessModes: [ReadWriteOnce]
-  persistentVolumeReclaimPolicy: Retain
-  storageClassName: manual
-  hostPath: {path: /tmp/volume}
----
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata: {name: data, namespace: shop}
-spec: {accessModes: [ReadWriteOnce], storageClassName: manual, resources: {requests: {storage: 1Gi}}}
-"#;
-const TOY: &str = r#"{apiVersion: shop.example.org/v1, kind: Toy,
-  metadata: {name: bear, namespace: shop, finalizers: [shop.example.org/wrap]}, spec: {fur: brown}}"#;
+const SHOP: &str = include_str!("shop.yaml");
 /// An API of a server that is gone, and a webhook that refuses everything while nobody answers it.
 const CALLING: &str = r#"
 apiVersion: apiregistration.k8s.io/v1
@@ -160,9 +103,7 @@ impl Shop<'_> {
 
     /// Fills the shop; a run of its CronJob has ended, and its settings belong to two others.
     async fn fill(&self) -> Result<()> {
-        self.apply(SHOP).await?;
-        self.enter(&["kubectl wait --for=condition=Established crd/toys.shop.example.org"]).await?;
-        eventually("toys to be served", MINUTE, async || Ok::<_, anyhow::Error>(self.apply(TOY).await.ok())).await?;
+        eventually("toys to be served", MINUTE, async || self.apply(SHOP).await.map(Some)).await?;
         self.enter(&["kubectl -n shop create job --from=cronjob/report report-1"]).await?;
         let pods = "kubectl -n shop get pods -l job-name=report-1 -o name | wc -l";
         self.until("the pod of the run", pods, "1").await?;

@@ -12,6 +12,7 @@ pub mod illness;
 pub mod kubelet;
 mod line;
 pub(crate) mod tls;
+pub mod webhook;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

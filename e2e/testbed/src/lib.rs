@@ -30,6 +30,7 @@ pub use binaries::Binaries;
 pub use front::etcd::{EtcdFault, EtcdFront};
 pub use front::illness::{FaultPlan, RequestKind, StoreFault};
 pub use front::kubelet::KubeletFront;
+pub use front::webhook::WebhookServer;
 pub use front::{FrontTraffic, S3Front};
 pub use node::TestbedNode;
 pub use options::{EtcdLine, OutOfRange, TestbedOptions, UnknownEtcdLine};

@@ -14,6 +14,7 @@ use crate::binaries::{Binaries, workspace};
 use crate::front::S3Front;
 use crate::front::etcd::EtcdFront;
 use crate::front::kubelet::KubeletFront;
+use crate::front::webhook::WebhookServer;
 use crate::machine::NamespaceMachine;
 use crate::network::{TestbedNetwork, set_port};
 use crate::node::{AGENT_GROUP, NODE_DIRS, TestbedNode};
@@ -277,6 +278,11 @@ impl Testbed {
         let front = KubeletFront::start(self.network.host().into(), self.s3.certificates()?, node.network()).await?;
         registration::write_kubelet(self, node, front.address).await?;
         Ok(front)
+    }
+
+    /// Serves webhooks; `answer` makes the `response` of a review from its `request`.
+    pub async fn webhook_server(&self, answer: fn(&serde_json::Value) -> serde_json::Value) -> Result<WebhookServer> {
+        WebhookServer::start(self.network.host().into(), self.s3.certificates()?, answer).await
     }
 
     /// Sets the Ready condition of a node's object; nothing else does, as no kubelet runs.
