@@ -46,7 +46,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: 'Where archives go: a bucket of an S3 store, of Azure or of Google, or a directory mounted on every master. Probed by an agent.'
+        description: 'Where backups are stored: an S3, Azure or Google bucket, or a directory mounted on every master. An agent probes it regularly.'
         properties:
           spec:
             description: |-
@@ -123,24 +123,25 @@ spec:
                     type: object
                   endpoint:
                     description: |-
-                      URL of the account's blob service where it is not https://ACCOUNT.blob.core.windows.net or its like in another
-                      cloud: a domain of your own, or an emulator such as http://azurite:10000/devstoreaccount1.
+                      URL of the account's blob service, if it is not the default of its cloud (such as
+                      https://ACCOUNT.blob.core.windows.net): a custom domain, or an emulator such as
+                      http://azurite:10000/devstoreaccount1.
                     maxLength: 512
                     type: string
                     x-kubernetes-validations:
                     - message: endpoint must be a URL such as https://backups.example.org
                       rule: isURL(self) && (self.startsWith('https://') || self.startsWith('http://'))
                   objectLock:
-                    description: Object lock set on every archive.
+                    description: Lock every archive against deletion for a number of days (a version-level immutability policy).
                     properties:
                       days:
-                        description: Days an archive is locked.
+                        description: For how many days after it is written an archive is locked.
                         format: int32
                         maximum: 36500.0
                         minimum: 1.0
                         type: integer
                       mode:
-                        description: Governance can be lifted by those with the right, Compliance by nobody.
+                        description: 'Governance: users with the permission can lift the lock. Compliance: nobody can.'
                         enum:
                         - Governance
                         - Compliance
@@ -150,7 +151,7 @@ spec:
                     - mode
                     type: object
                   prefix:
-                    description: Everything of Lifeboat lies below this prefix. Several clusters may share one.
+                    description: Lifeboat stores everything below this prefix. Several clusters may share one.
                     maxLength: 512
                     type: string
                     x-kubernetes-validations:
@@ -228,7 +229,7 @@ spec:
                   credentialsSecretRef:
                     description: |-
                       Secret with the JSON of a service account, or of a workload identity federation, under any key. Without it the
-                      file that GOOGLE_APPLICATION_CREDENTIALS of the agent names applies, else the service account of the master's
+                      agent uses the file named by its GOOGLE_APPLICATION_CREDENTIALS, or else the service account of the master's
                       machine.
                     properties:
                       name:
@@ -241,7 +242,7 @@ spec:
                     type: object
                   endpoint:
                     description: |-
-                      URL of the service where it is not https://storage.googleapis.com or that of the key's own cloud. By http:// no
+                      URL of the service, if it is not https://storage.googleapis.com or that of the key's own cloud. With http:// no
                       credentials are sent: that is for emulators.
                     maxLength: 512
                     type: string
@@ -249,16 +250,16 @@ spec:
                     - message: endpoint must be a URL such as https://storage.example.org
                       rule: isURL(self) && (self.startsWith('https://') || self.startsWith('http://'))
                   objectLock:
-                    description: Object lock set on every archive.
+                    description: Lock every archive against deletion for a number of days (object retention).
                     properties:
                       days:
-                        description: Days an archive is locked.
+                        description: For how many days after it is written an archive is locked.
                         format: int32
                         maximum: 36500.0
                         minimum: 1.0
                         type: integer
                       mode:
-                        description: Governance can be lifted by those with the right, Compliance by nobody.
+                        description: 'Governance: users with the permission can lift the lock. Compliance: nobody can.'
                         enum:
                         - Governance
                         - Compliance
@@ -268,7 +269,7 @@ spec:
                     - mode
                     type: object
                   prefix:
-                    description: Everything of Lifeboat lies below this prefix. Several clusters may share one.
+                    description: Lifeboat stores everything below this prefix. Several clusters may share one.
                     maxLength: 512
                     type: string
                     x-kubernetes-validations:
@@ -318,7 +319,7 @@ spec:
                     - name
                     type: object
                   endpoint:
-                    description: URL of the store where it is not AWS.
+                    description: URL of the store. Leave it out for AWS.
                     maxLength: 512
                     type: string
                     x-kubernetes-validations:
@@ -326,22 +327,22 @@ spec:
                       rule: isURL(self) && (self.startsWith('https://') || self.startsWith('http://'))
                   forcePathStyle:
                     default: false
-                    description: 'Addresses the bucket in the path instead of the host name, as most stores other than AWS need it. Default: false.'
+                    description: 'Put the bucket in the URL''s path instead of the host name. Most stores other than AWS need this. Default: false.'
                     type: boolean
                   insecureSkipTLSVerify:
                     description: Accepts any certificate of the store. For experiments only.
                     type: boolean
                   objectLock:
-                    description: Object lock set on every archive.
+                    description: Lock every archive against deletion for a number of days.
                     properties:
                       days:
-                        description: Days an archive is locked.
+                        description: For how many days after it is written an archive is locked.
                         format: int32
                         maximum: 36500.0
                         minimum: 1.0
                         type: integer
                       mode:
-                        description: Governance can be lifted by those with the right, Compliance by nobody.
+                        description: 'Governance: users with the permission can lift the lock. Compliance: nobody can.'
                         enum:
                         - Governance
                         - Compliance
@@ -351,7 +352,7 @@ spec:
                     - mode
                     type: object
                   prefix:
-                    description: Everything of Lifeboat lies below this prefix. Several clusters may share one.
+                    description: Lifeboat stores everything below this prefix. Several clusters may share one.
                     maxLength: 512
                     type: string
                     x-kubernetes-validations:
@@ -365,7 +366,7 @@ spec:
                     minLength: 1
                     type: string
                   serverSideEncryption:
-                    description: Encryption by the store.
+                    description: Have the store encrypt the archives at rest, with its own keys or a KMS key.
                     properties:
                       kmsKeyId:
                         description: Key of the KMS; without it the store's default key.
@@ -402,7 +403,7 @@ spec:
             description: What is known of a location.
             properties:
               assignment:
-                description: The agent asked to probe or list.
+                description: Which master's agent the operator has asked to probe or list the location.
                 properties:
                   attempt:
                     description: Counts the assignments of this object, from 1.
@@ -410,12 +411,12 @@ spec:
                     minimum: 0.0
                     type: integer
                   nodeName:
-                    description: Node whose agent is to act.
+                    description: The master whose agent is to do the task.
                     maxLength: 253
                     minLength: 1
                     type: string
                   task:
-                    description: What to do.
+                    description: The task that the agent is to do.
                     enum:
                     - Backup
                     - Import
@@ -441,7 +442,7 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               backups:
-                description: This cluster's archives in it.
+                description: Number, size and age of this cluster's archives in the location.
                 properties:
                   bytes:
                     description: Bytes they take in the store.
@@ -464,10 +465,10 @@ spec:
                 - count
                 type: object
               catalog:
-                description: The last listings.
+                description: When the archives in the location were last listed, and what that found.
                 properties:
                   error:
-                    description: Why the last listing failed, where it did.
+                    description: Why the last listing failed, if it did.
                     properties:
                       message:
                         description: What happened and what to do about it.
@@ -482,17 +483,15 @@ spec:
                     - reason
                     type: object
                   fullPassTime:
-                    description: When the last listing of everything, with nothing left to do, was asked for.
+                    description: When the last full listing that left nothing to do was requested.
                     format: date-time
                     type: string
                   note:
-                    description: |-
-                      What an administrator should know of the last listing of everything: objects that belong to no backup, manifests
-                      that cannot be read.
+                    description: 'Problems that the last full listing found: objects that belong to no backup, manifests that cannot be read.'
                     maxLength: 2048
                     type: string
                   orphans:
-                    description: Objects that belong to no backup, of the last listing of everything. They are never deleted.
+                    description: Objects that belong to no backup, as of the last full listing. They are never deleted.
                     format: int64
                     type: integer
                   passId:
@@ -507,11 +506,11 @@ spec:
                 - passId
                 type: object
               clockSkewSeconds:
-                description: The store's clock less the agent's, seconds.
+                description: The store's clock minus the agent's, seconds.
                 format: int64
                 type: integer
               conditionalWrites:
-                description: Whether the store proved that it creates an object only where none is.
+                description: Whether the store was proven to refuse creating an object that exists already.
                 type: boolean
               conditions:
                 description: Ready, Available, Writable.
@@ -555,15 +554,15 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               endpoint:
-                description: Endpoint of the S3 store that the location led to last; empty for AWS.
+                description: The S3 endpoint that the location last pointed to; empty for AWS.
                 maxLength: 512
                 type: string
               endpointChangeTime:
-                description: 'When it came to lead to another one: older archives may lie in the store of before.'
+                description: 'When the endpoint last changed: older archives may still be in the previous store.'
                 format: date-time
                 type: string
               execution:
-                description: What that agent says.
+                description: Progress and result of that task, written by the agent.
                 properties:
                   attempt:
                     description: The assignment's attempt.
@@ -579,11 +578,11 @@ spec:
                     format: int64
                     type: integer
                   heartbeatTime:
-                    description: When the agent last said so. Judged by how long it was seen unchanged, never against another clock.
+                    description: When the agent last reported. Judged by how long this stays unchanged, never against another clock.
                     format: date-time
                     type: string
                   nodeName:
-                    description: Node whose agent writes.
+                    description: The master whose agent reports.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -591,7 +590,7 @@ spec:
                     description: Present once the task is over.
                     properties:
                       backups:
-                        description: This cluster's archives.
+                        description: Number, size and age of this cluster's archives in the location.
                         properties:
                           bytes:
                             description: Bytes they take in the store.
@@ -617,16 +616,16 @@ spec:
                         description: What a listing found (Catalog).
                         properties:
                           corrupt:
-                            description: Backups whose archive is another than the one that was written.
+                            description: Backups whose archive differs from what was written.
                             items:
                               description: An archive that is not as it should be.
                               properties:
                                 backupId:
-                                  description: Which backup.
+                                  description: The backupId of the backup concerned.
                                   maxLength: 64
                                   type: string
                                 message:
-                                  description: What is wrong with it.
+                                  description: What is wrong with its archive, or who deleted it.
                                   maxLength: 1024
                                   type: string
                               required:
@@ -636,16 +635,16 @@ spec:
                             maxItems: 64
                             type: array
                           deleted:
-                            description: Backups whose archive was deleted by the command line, and by whom and when in the words of `expired.json`.
+                            description: Backups whose archive was deleted from the command line, with who deleted it and when, from `expired.json`.
                             items:
                               description: An archive that is not as it should be.
                               properties:
                                 backupId:
-                                  description: Which backup.
+                                  description: The backupId of the backup concerned.
                                   maxLength: 64
                                   type: string
                                 message:
-                                  description: What is wrong with it.
+                                  description: What is wrong with its archive, or who deleted it.
                                   maxLength: 1024
                                   type: string
                               required:
@@ -655,14 +654,14 @@ spec:
                             maxItems: 64
                             type: array
                           hasMore:
-                            description: Whether something was left over, so that the next pass should come at once.
+                            description: Whether work was left over, so that the next listing should follow at once.
                             type: boolean
                           imported:
-                            description: Records that were made for archives that had none.
+                            description: EtcdBackups that were created for archives that had none.
                             format: int64
                             type: integer
                           isFull:
-                            description: Whether everything was listed and compared, or only what is newer than the pass before saw.
+                            description: True if everything was listed and compared; false if only what is newer than the previous listing.
                             type: boolean
                           missing:
                             description: Backups whose archive is gone (backupIds).
@@ -672,7 +671,7 @@ spec:
                             maxItems: 64
                             type: array
                           orphanExamples:
-                            description: Some of their keys.
+                            description: The keys of some of those objects.
                             items:
                               maxLength: 1024
                               type: string
@@ -683,18 +682,18 @@ spec:
                             format: int64
                             type: integer
                           passId:
-                            description: Identity of the pass.
+                            description: Identity of this listing.
                             maxLength: 64
                             type: string
                           recovered:
-                            description: Backups that were told as missing or corrupt, and whose archive is as it should be (backupIds).
+                            description: Backups that were reported as missing or corrupt, and whose archive is intact again (backupIds).
                             items:
                               maxLength: 64
                               type: string
                             maxItems: 64
                             type: array
                           root:
-                            description: 'Where the archives lie, as other tools find it: what a record names elsewhere is of another place.'
+                            description: URL of the folder that holds the archives. An EtcdBackup whose archive is outside it belongs to another place.
                             maxLength: 2048
                             type: string
                           unreadable:
@@ -702,16 +701,16 @@ spec:
                             format: int64
                             type: integer
                           unreadableExamples:
-                            description: Some of them, with the reason.
+                            description: Some of those manifests, each with the reason.
                             items:
                               description: An archive that is not as it should be.
                               properties:
                                 backupId:
-                                  description: Which backup.
+                                  description: The backupId of the backup concerned.
                                   maxLength: 64
                                   type: string
                                 message:
-                                  description: What is wrong with it.
+                                  description: What is wrong with its archive, or who deleted it.
                                   maxLength: 1024
                                   type: string
                               required:
@@ -728,14 +727,14 @@ spec:
                         - unreadable
                         type: object
                       clockSkewSeconds:
-                        description: The store's clock less the agent's, seconds.
+                        description: The store's clock minus the agent's, seconds.
                         format: int64
                         type: integer
                       conditionalWrites:
-                        description: Whether conditional creation was proven.
+                        description: Whether the store was proven to refuse creating an object that exists already.
                         type: boolean
                       directoryId:
-                        description: Which directory this master sees; absent for buckets, and where nobody may leave a mark (ReadOnly).
+                        description: Id of the directory that this master sees; absent for buckets, and if no marker file may be written (ReadOnly).
                         maxLength: 64
                         type: string
                       error:
@@ -754,10 +753,10 @@ spec:
                         - reason
                         type: object
                       keepsVersions:
-                        description: Whether the bucket keeps what is deleted as old versions, which take room until a rule of it removes them.
+                        description: Whether the bucket keeps deleted objects as old versions, which take space until a lifecycle rule removes them.
                         type: boolean
                       observedGeneration:
-                        description: Generation of the spec that was tried.
+                        description: Generation of the spec that was probed.
                         format: int64
                         type: integer
                       owner:
@@ -779,7 +778,7 @@ spec:
                         - uid
                         type: object
                       provider:
-                        description: Kind of store.
+                        description: 'Kind of store: `S3`, `Azure`, `GCS` or `Directory`.'
                         maxLength: 64
                         type: string
                       takeOver:
@@ -791,7 +790,7 @@ spec:
                         format: date-time
                         type: string
                       writeError:
-                        description: Why it can be read but not written; absent where it can, or where that was not tried (ReadOnly).
+                        description: Why the location can be read but not written; absent if it can be written, or if that was not tried (ReadOnly).
                         properties:
                           message:
                             description: What happened and what to do about it.
@@ -843,7 +842,7 @@ spec:
                 - message: attempt never decreases
                   rule: self.attempt >= oldSelf.attempt
               keepsVersions:
-                description: Whether the bucket keeps what is deleted as old versions, which take room until a rule of it removes them.
+                description: Whether the bucket keeps deleted objects as old versions, which take space until a lifecycle rule removes them.
                 type: boolean
               lastProbeTime:
                 description: When the location was last probed.
@@ -854,7 +853,7 @@ spec:
                 format: int64
                 type: integer
               owner:
-                description: Whose prefix it is.
+                description: The cluster and masters that may write and delete here, from `owner.json`.
                 properties:
                   hosts:
                     description: Host ids of its masters.
@@ -872,20 +871,20 @@ spec:
                 - uid
                 type: object
               provider:
-                description: 'Kind of store, for the column: `S3`, `Azure`, `GCS` or `Directory`.'
+                description: 'Kind of store: `S3`, `Azure`, `GCS` or `Directory`.'
                 maxLength: 64
                 type: string
               sights:
-                description: Which directory each master sees, as far as its agent has told; all must see the same. Of directories alone.
+                description: 'For directory locations: which directory each master sees, as reported by its agent. All must see the same one.'
                 items:
                   description: Which directory a master sees under the location's mount.
                   properties:
                     directoryId:
-                      description: What it read in the mark that the first probe leaves there.
+                      description: The id that it read in the marker file, which the first probe writes into the directory.
                       maxLength: 64
                       type: string
                     nodeName:
-                      description: The master.
+                      description: Name of the master's Node.
                       maxLength: 253
                       minLength: 1
                       type: string

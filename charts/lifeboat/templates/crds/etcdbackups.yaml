@@ -69,7 +69,7 @@ spec:
             properties:
               backoffLimit:
                 default: 3
-                description: 'Tries after the first failed one, each on another member where there is one. Default: 3.'
+                description: 'How many more attempts follow a failed one, each on another member if there is one. Default: 3.'
                 format: int32
                 maximum: 10.0
                 minimum: 0.0
@@ -81,7 +81,9 @@ spec:
                 properties:
                   zstdLevel:
                     default: 1
-                    description: 'zstd level. Level 1 leaves about a quarter; higher ones gain little and cost much. Default: 1.'
+                    description: |-
+                      zstd compression level. Level 1 shrinks a snapshot to about a quarter; higher levels gain little and cost much
+                      CPU. Default: 1.
                     format: int32
                     maximum: 19.0
                     minimum: 1.0
@@ -92,10 +94,10 @@ spec:
                   spool: 8Gi
                   timeoutSeconds: 1800
                   transferSeconds: 300
-                description: Bounds on time and space.
+                description: Limits on the backup's speed, duration and disk space.
                 properties:
                   bytesPerSecond:
-                    description: 'Reads etcd no faster than this many bytes per second. Absent or 0: as fast as it gives.'
+                    description: 'Read from etcd no faster than this many bytes per second. Absent or 0: no limit.'
                     maxLength: 32
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
@@ -105,7 +107,7 @@ spec:
                       rule: '!string(self).matches(''[mun]$'')'
                   spool:
                     default: 8Gi
-                    description: 'Most room on the master for parts that the store has not taken yet. Default: "8Gi".'
+                    description: 'Most disk space on the master for buffering data that has not been uploaded yet. Default: "8Gi".'
                     maxLength: 32
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
@@ -142,18 +144,18 @@ spec:
               source:
                 default:
                   memberPolicy: PreferFollower
-                description: Which member is read.
+                description: Which etcd member the snapshot is taken from.
                 properties:
                   memberPolicy:
                     default: PreferFollower
-                    description: 'Which member is preferred. Default: "PreferFollower".'
+                    description: 'Which member to prefer: PreferFollower, Leader, or Any (the least recently used). Default: "PreferFollower".'
                     enum:
                     - PreferFollower
                     - Leader
                     - Any
                     type: string
                   nodeName:
-                    description: Reads this node's member and no other.
+                    description: Take the snapshot only from the member on this master (the name of its Node).
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -161,8 +163,8 @@ spec:
               verification:
                 default: Content
                 description: |-
-                  What must be proven before the archive counts. Checksum: the stream's SHA-256. Content: also structure and
-                  content hash. Members: also equal to another member's own hash. Default: "Content".
+                  What must be verified before the backup counts. Checksum: the snapshot's SHA-256. Content: also the database's
+                  structure and content hash. Members: also that it matches another member's own hash. Default: "Content".
                 enum:
                 - Checksum
                 - Content
@@ -188,7 +190,7 @@ spec:
                 maxLength: 2048
                 type: string
               assignment:
-                description: The agent asked to act.
+                description: Which master's agent the operator has asked to do which task.
                 properties:
                   attempt:
                     description: Counts the assignments of this object, from 1.
@@ -196,12 +198,12 @@ spec:
                     minimum: 0.0
                     type: integer
                   nodeName:
-                    description: Node whose agent is to act.
+                    description: The master whose agent is to do the task.
                     maxLength: 253
                     minLength: 1
                     type: string
                   task:
-                    description: What to do.
+                    description: The task that the agent is to do.
                     enum:
                     - Backup
                     - Import
@@ -227,16 +229,16 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               attempts:
-                description: The tries that failed, oldest first.
+                description: The attempts that failed, oldest first.
                 items:
                   description: A try that failed.
                   properties:
                     attempt:
-                      description: Which one.
+                      description: Number of the attempt, from 1.
                       format: int32
                       type: integer
                     error:
-                      description: Why.
+                      description: Why it failed.
                       properties:
                         message:
                           description: What happened and what to do about it.
@@ -251,12 +253,12 @@ spec:
                       - reason
                       type: object
                     nodeName:
-                      description: On which node.
+                      description: The master on which it ran.
                       maxLength: 253
                       minLength: 1
                       type: string
                     time:
-                      description: When the operator learnt it.
+                      description: When the operator learnt of the failure.
                       format: date-time
                       type: string
                   required:
@@ -268,7 +270,7 @@ spec:
                 maxItems: 12
                 type: array
               backupId:
-                description: 'Identity in the bucket: `yyyymmdd-hhmmss-<8 hex>`.'
+                description: 'Name of the archive in its location: `yyyymmdd-hhmmss-<8 hex>`.'
                 maxLength: 64
                 type: string
               clusterId:
@@ -329,7 +331,9 @@ spec:
                 maxLength: 64
                 type: string
               controlPlane:
-                description: The masters' keys and settings in the archive, which `lifeboat rebuild` needs. Absent where that is off.
+                description: |-
+                  The masters' keys and settings in the archive, which `lifeboat rebuild` needs. Absent if saving them is turned
+                  off.
                 properties:
                   files:
                     description: How many files of the master it holds.
@@ -362,12 +366,12 @@ spec:
                 type: object
               deletionRefused:
                 description: |-
-                  Value of the annotation delete-archive that was refused because of a pin. It counts no more until it was
-                  removed.
+                  Value of the annotation delete-archive that was refused because the backup was pinned. The annotation is ignored
+                  until it is removed and set again.
                 maxLength: 64
                 type: string
               duration:
-                description: The same for people, such as `42s` or `3m5s`.
+                description: durationSeconds for people, such as `42s` or `3m5s`.
                 maxLength: 32
                 type: string
               durationSeconds:
@@ -392,11 +396,11 @@ spec:
                 - recipients
                 type: object
               etcdVersion:
-                description: Version of its server.
+                description: Version of that member's etcd server.
                 maxLength: 64
                 type: string
               execution:
-                description: What that agent says.
+                description: Progress and result of that task, written by the agent.
                 properties:
                   attempt:
                     description: The assignment's attempt.
@@ -412,11 +416,11 @@ spec:
                     format: int64
                     type: integer
                   heartbeatTime:
-                    description: When the agent last said so. Judged by how long it was seen unchanged, never against another clock.
+                    description: When the agent last reported. Judged by how long this stays unchanged, never against another clock.
                     format: date-time
                     type: string
                   nodeName:
-                    description: Node whose agent writes.
+                    description: The master whose agent reports.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -450,11 +454,13 @@ spec:
                             format: date-time
                             type: string
                           contentHash:
-                            description: contentHash, 32 hex digits. Absent at level Checksum.
+                            description: Hash over every revision in the snapshot, 32 hex digits. Absent at level Checksum.
                             maxLength: 64
                             type: string
                           controlPlane:
-                            description: The masters' keys and settings in the archive, which `lifeboat rebuild` needs. Absent where that is off.
+                            description: |-
+                              The masters' keys and settings in the archive, which `lifeboat rebuild` needs. Absent if saving them is turned
+                              off.
                             properties:
                               files:
                                 description: How many files of the master it holds.
@@ -486,7 +492,7 @@ spec:
                             - files
                             type: object
                           encryption:
-                            description: To whom it is encrypted.
+                            description: The age recipients to which the archive is encrypted.
                             properties:
                               recipients:
                                 description: |-
@@ -503,11 +509,11 @@ spec:
                             - recipients
                             type: object
                           etcdVersion:
-                            description: Version of its server.
+                            description: Version of that member's etcd server.
                             maxLength: 64
                             type: string
                           keys:
-                            description: Entries of the database.
+                            description: Entries in the database, counting every revision of a key.
                             format: int64
                             type: integer
                           member:
@@ -550,7 +556,7 @@ spec:
                             format: date-time
                             type: string
                           storageVersion:
-                            description: Version of its storage format, from etcd 3.6 on.
+                            description: Version of etcd's storage format, from etcd 3.6 on.
                             maxLength: 64
                             type: string
                           storedSizeBytes:
@@ -558,17 +564,17 @@ spec:
                             format: int64
                             type: integer
                           verification:
-                            description: What was proven, and when.
+                            description: The level at which the archive was verified, and when.
                             properties:
                               level:
-                                description: The level reached.
+                                description: 'The level that was reached: Checksum, Content or Members.'
                                 enum:
                                 - Checksum
                                 - Content
                                 - Members
                                 type: string
                               shortfall:
-                                description: Why no higher level was reached, where one was asked for.
+                                description: Why the requested level was not reached, if it was not.
                                 properties:
                                   message:
                                     description: What happened and what to do about it.
@@ -583,7 +589,7 @@ spec:
                                 - reason
                                 type: object
                               time:
-                                description: When.
+                                description: When the archive was verified.
                                 format: date-time
                                 type: string
                             required:
@@ -606,14 +612,14 @@ spec:
                         description: 'Delete: the archive is gone.'
                         properties:
                           time:
-                            description: When the last of it was gone.
+                            description: When the last of its files was deleted.
                             format: date-time
                             type: string
                         required:
                         - time
                         type: object
                       error:
-                        description: Why nothing came of it.
+                        description: Why the task failed.
                         properties:
                           message:
                             description: What happened and what to do about it.
@@ -642,17 +648,17 @@ spec:
                         - time
                         type: object
                       verification:
-                        description: 'Verify: what was proven by reading the archive again.'
+                        description: 'Verify: the result of reading the archive again.'
                         properties:
                           level:
-                            description: The level reached.
+                            description: 'The level that was reached: Checksum, Content or Members.'
                             enum:
                             - Checksum
                             - Content
                             - Members
                             type: string
                           shortfall:
-                            description: Why no higher level was reached, where one was asked for.
+                            description: Why the requested level was not reached, if it was not.
                             properties:
                               message:
                                 description: What happened and what to do about it.
@@ -667,7 +673,7 @@ spec:
                             - reason
                             type: object
                           time:
-                            description: When.
+                            description: When the archive was verified.
                             format: date-time
                             type: string
                         required:
@@ -713,7 +719,7 @@ spec:
                 - message: attempt never decreases
                   rule: self.attempt >= oldSelf.attempt
               expiry:
-                description: What retention says.
+                description: Whether the schedule's retention keeps or deletes this backup, and why.
                 properties:
                   decision:
                     description: Keep or Expire.
@@ -722,7 +728,7 @@ spec:
                     - Expire
                     type: string
                   passId:
-                    description: Listing of the bucket that it rested on then.
+                    description: The listing of the location on which that decision was based.
                     maxLength: 64
                     type: string
                   policyGeneration:
@@ -738,8 +744,8 @@ spec:
                     type: array
                   remaining:
                     description: |-
-                      Of Expire: the newest good backups, which stay, one of a run. The archive goes only once theirs were seen in the
-                      bucket.
+                      For Expire: the newest good backups that are kept, one per run. This archive is deleted only after theirs were
+                      found in the location.
                     items:
                       maxLength: 253
                       type: string
@@ -768,8 +774,8 @@ spec:
                 type: object
               keys:
                 description: |-
-                  Entries of the database, every revision of a key one, as `etcdutl snapshot status` of etcd 3.5 counts them
-                  (later ones count keys that are alive).
+                  Entries in the database, counting every revision of a key, as `etcdutl snapshot status` of etcd 3.5 does (later
+                  versions count only live keys).
                 format: int64
                 type: integer
               member:
@@ -777,7 +783,9 @@ spec:
                 maxLength: 253
                 type: string
               nodeName:
-                description: Node whose member is read, or was read; errands that come later change nothing of it.
+                description: |-
+                  The master whose member the snapshot is taken from. Later tasks, such as verifying or deleting, do not change
+                  it.
                 maxLength: 253
                 minLength: 1
                 type: string
@@ -786,11 +794,13 @@ spec:
                 format: int64
                 type: integer
               phase:
-                description: Summary for people; more words may come. Programs read the conditions.
+                description: Summary for people; later versions may add values. Programs should read the conditions.
                 maxLength: 64
                 type: string
               purpose:
-                description: '`Safety` where a restore took it of the state that it was about to replace; `latest` never means such a one.'
+                description: |-
+                  `Safety` if a restore took this backup of the state that it was about to replace. `latest` never selects such a
+                  backup.
                 maxLength: 64
                 type: string
               revision:
@@ -819,7 +829,7 @@ spec:
                 format: date-time
                 type: string
               storageVersion:
-                description: Version of its storage format, from etcd 3.6 on.
+                description: Version of etcd's storage format, from etcd 3.6 on.
                 maxLength: 64
                 type: string
               storedSize:
@@ -836,17 +846,17 @@ spec:
                 format: int64
                 type: integer
               verification:
-                description: What was proven, and when.
+                description: The level at which the archive was verified, and when.
                 properties:
                   level:
-                    description: The level reached.
+                    description: 'The level that was reached: Checksum, Content or Members.'
                     enum:
                     - Checksum
                     - Content
                     - Members
                     type: string
                   shortfall:
-                    description: Why no higher level was reached, where one was asked for.
+                    description: Why the requested level was not reached, if it was not.
                     properties:
                       message:
                         description: What happened and what to do about it.
@@ -861,7 +871,7 @@ spec:
                     - reason
                     type: object
                   time:
-                    description: When.
+                    description: When the archive was verified.
                     format: date-time
                     type: string
                 required:

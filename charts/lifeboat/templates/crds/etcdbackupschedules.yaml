@@ -65,19 +65,21 @@ spec:
             properties:
               adoptArchives:
                 description: |-
-                  Lets `retention` judge the archives of earlier schedules of this name as well. Without it those stay for ever:
-                  for tools that delete a schedule and apply it again.
+                  Apply `retention` also to the archives of earlier schedules of this name, which otherwise stay for ever. For
+                  tools that delete a schedule and apply it again.
                 type: boolean
               concurrencyPolicy:
                 default: Forbid
-                description: 'What to do when a slot comes while the last run goes on. Default: "Forbid".'
+                description: |-
+                  What to do when a run is due while the previous one is still running. Forbid: skip the new run. Replace: abort
+                  the running backup and start the new one. Default: "Forbid".
                 enum:
                 - Forbid
                 - Replace
                 type: string
               copies:
                 default: 1
-                description: 'Runs on this many members at once; each makes its own backup. Default: 1.'
+                description: 'Back up this many members at once; each makes its own backup. Default: 1.'
                 format: int32
                 maximum: 9.0
                 minimum: 1.0
@@ -85,11 +87,11 @@ spec:
               history:
                 default:
                   failed: 10
-                description: How many records of failed runs are kept.
+                description: How many EtcdBackups of failed runs are kept.
                 properties:
                   failed:
                     default: 10
-                    description: 'Records of failed runs. That of a succeeded one lives as long as its archive. Default: 10.'
+                    description: 'Keep this many EtcdBackups of failed runs. That of a successful run is kept as long as its archive. Default: 10.'
                     format: int32
                     maximum: 1000.0
                     minimum: 0.0
@@ -97,13 +99,13 @@ spec:
                 type: object
               jitterSeconds:
                 default: 0
-                description: 'Spreads the runs of several schedules: each is late by a fixed part of this, seconds. Default: 0.'
+                description: 'Spreads the runs of several schedules: each schedule is delayed by its own fixed share of this many seconds. Default: 0.'
                 format: int64
                 maximum: 86400.0
                 minimum: 0.0
                 type: integer
               rehearsal:
-                description: Proves now and then that an API server can serve the newest backup. Needs the chart's agent.restore.enabled.
+                description: Regularly prove that an API server can serve the newest backup. Needs the chart's agent.restore.enabled.
                 properties:
                   schedule:
                     description: A cron line like spec.schedule, in the same time zone. The first rehearsal does not wait for it.
@@ -129,59 +131,59 @@ spec:
                   keepWeekly: 4
                   keepYearly: 0
                   minimumHealthy: 3
-                description: 'Which backups are kept. All others are deleted, also where this is left out: see the default of each rule.'
+                description: 'Which backups are kept. All others are deleted, even if this field is left out: see the default of each rule.'
                 properties:
                   keepDaily:
                     default: 7
-                    description: 'The newest of so many days. Default: 7.'
+                    description: 'Keep the newest backup of each day, for this many days that have one. Default: 7.'
                     format: int32
                     maximum: 10000.0
                     minimum: 0.0
                     type: integer
                   keepHourly:
                     default: 0
-                    description: 'The newest of so many hours. Default: 0.'
+                    description: 'Keep the newest backup of each hour, for this many hours that have one. Default: 0.'
                     format: int32
                     maximum: 10000.0
                     minimum: 0.0
                     type: integer
                   keepLast:
                     default: 7
-                    description: 'The newest so many. Default: 7.'
+                    description: 'Keep this many of the newest backups. Default: 7.'
                     format: int32
                     maximum: 10000.0
                     minimum: 1.0
                     type: integer
                   keepMonthly:
                     default: 6
-                    description: 'The newest of so many months. Default: 6.'
+                    description: 'Keep the newest backup of each month, for this many months that have one. Default: 6.'
                     format: int32
                     maximum: 10000.0
                     minimum: 0.0
                     type: integer
                   keepWeekly:
                     default: 4
-                    description: 'The newest of so many weeks. Default: 4.'
+                    description: 'Keep the newest backup of each week, for this many weeks that have one. Default: 4.'
                     format: int32
                     maximum: 10000.0
                     minimum: 0.0
                     type: integer
                   keepYearly:
                     default: 0
-                    description: 'The newest of so many years. Default: 0.'
+                    description: 'Keep the newest backup of each year, for this many years that have one. Default: 0.'
                     format: int32
                     maximum: 10000.0
                     minimum: 0.0
                     type: integer
                   maxAgeDays:
-                    description: Nothing older than this, days, whatever the other rules say; never below minimumHealthy.
+                    description: Delete backups older than this many days, whatever the other rules say, but always keep minimumHealthy.
                     format: int32
                     maximum: 36500.0
                     minimum: 1.0
                     type: integer
                   minimumHealthy:
                     default: 3
-                    description: 'So many verified backups are never let go. Default: 3.'
+                    description: 'Always keep at least this many verified backups. Default: 3.'
                     format: int32
                     maximum: 1000.0
                     minimum: 1.0
@@ -189,7 +191,7 @@ spec:
                 type: object
               runOnCreate:
                 default: false
-                description: 'Takes the first backup at once instead of waiting for the first slot. Default: false.'
+                description: 'Take the first backup at once instead of waiting for the first scheduled time. Default: false.'
                 type: boolean
               schedule:
                 description: |-
@@ -199,17 +201,17 @@ spec:
                 minLength: 1
                 type: string
               startingDeadlineSeconds:
-                description: 'A missed run is caught up, once, within this time, seconds. Without it: half the interval.'
+                description: 'A missed run is still started, once, within this many seconds. Default: half the interval.'
                 format: int64
                 maximum: 31536000.0
                 minimum: 10.0
                 type: integer
               suspend:
                 default: false
-                description: 'Starts no runs by itself while true. Running ones finish; the annotation run-now still starts one. Default: false.'
+                description: 'While true, no scheduled runs start. Running ones finish; the annotation run-now still starts one. Default: false.'
                 type: boolean
               template:
-                description: What each backup looks like.
+                description: Template of the EtcdBackups that the schedule creates.
                 properties:
                   metadata:
                     description: Labels and annotations of the backups.
@@ -218,23 +220,23 @@ spec:
                         additionalProperties:
                           maxLength: 4096
                           type: string
-                        description: Annotations.
+                        description: Annotations to put on each EtcdBackup.
                         maxProperties: 64
                         type: object
                       labels:
                         additionalProperties:
                           maxLength: 4096
                           type: string
-                        description: Labels.
+                        description: Labels to put on each EtcdBackup.
                         maxProperties: 64
                         type: object
                     type: object
                   spec:
-                    description: Spec of the backups.
+                    description: 'Spec of each EtcdBackup: its location, verification and limits.'
                     properties:
                       backoffLimit:
                         default: 3
-                        description: 'Tries after the first failed one, each on another member where there is one. Default: 3.'
+                        description: 'How many more attempts follow a failed one, each on another member if there is one. Default: 3.'
                         format: int32
                         maximum: 10.0
                         minimum: 0.0
@@ -246,7 +248,9 @@ spec:
                         properties:
                           zstdLevel:
                             default: 1
-                            description: 'zstd level. Level 1 leaves about a quarter; higher ones gain little and cost much. Default: 1.'
+                            description: |-
+                              zstd compression level. Level 1 shrinks a snapshot to about a quarter; higher levels gain little and cost much
+                              CPU. Default: 1.
                             format: int32
                             maximum: 19.0
                             minimum: 1.0
@@ -257,10 +261,10 @@ spec:
                           spool: 8Gi
                           timeoutSeconds: 1800
                           transferSeconds: 300
-                        description: Bounds on time and space.
+                        description: Limits on the backup's speed, duration and disk space.
                         properties:
                           bytesPerSecond:
-                            description: 'Reads etcd no faster than this many bytes per second. Absent or 0: as fast as it gives.'
+                            description: 'Read from etcd no faster than this many bytes per second. Absent or 0: no limit.'
                             maxLength: 32
                             x-kubernetes-int-or-string: true
                             x-kubernetes-validations:
@@ -270,7 +274,7 @@ spec:
                               rule: '!string(self).matches(''[mun]$'')'
                           spool:
                             default: 8Gi
-                            description: 'Most room on the master for parts that the store has not taken yet. Default: "8Gi".'
+                            description: 'Most disk space on the master for buffering data that has not been uploaded yet. Default: "8Gi".'
                             maxLength: 32
                             x-kubernetes-int-or-string: true
                             x-kubernetes-validations:
@@ -307,18 +311,18 @@ spec:
                       source:
                         default:
                           memberPolicy: PreferFollower
-                        description: Which member is read.
+                        description: Which etcd member the snapshot is taken from.
                         properties:
                           memberPolicy:
                             default: PreferFollower
-                            description: 'Which member is preferred. Default: "PreferFollower".'
+                            description: 'Which member to prefer: PreferFollower, Leader, or Any (the least recently used). Default: "PreferFollower".'
                             enum:
                             - PreferFollower
                             - Leader
                             - Any
                             type: string
                           nodeName:
-                            description: Reads this node's member and no other.
+                            description: Take the snapshot only from the member on this master (the name of its Node).
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -326,8 +330,8 @@ spec:
                       verification:
                         default: Content
                         description: |-
-                          What must be proven before the archive counts. Checksum: the stream's SHA-256. Content: also structure and
-                          content hash. Members: also equal to another member's own hash. Default: "Content".
+                          What must be verified before the backup counts. Checksum: the snapshot's SHA-256. Content: also the database's
+                          structure and content hash. Members: also that it matches another member's own hash. Default: "Content".
                         enum:
                         - Checksum
                         - Content
@@ -341,7 +345,7 @@ spec:
                 type: object
               timeZone:
                 default: Etc/UTC
-                description: 'IANA name of the time zone the schedule is meant in. Default: "Etc/UTC".'
+                description: 'IANA name of the schedule''s time zone, such as Europe/Berlin. Default: "Etc/UTC".'
                 maxLength: 64
                 minLength: 1
                 type: string
@@ -355,7 +359,7 @@ spec:
             description: What is known of a schedule.
             properties:
               active:
-                description: Runs that go on.
+                description: The backups of this schedule that are running.
                 items:
                   description: Names another object in the same namespace.
                   properties:
@@ -370,7 +374,7 @@ spec:
                 maxItems: 32
                 type: array
               assignment:
-                description: The agent asked to rehearse.
+                description: Which master's agent the operator has asked to rehearse.
                 properties:
                   attempt:
                     description: Counts the assignments of this object, from 1.
@@ -378,12 +382,12 @@ spec:
                     minimum: 0.0
                     type: integer
                   nodeName:
-                    description: Node whose agent is to act.
+                    description: The master whose agent is to do the task.
                     maxLength: 253
                     minLength: 1
                     type: string
                   task:
-                    description: What to do.
+                    description: The task that the agent is to do.
                     enum:
                     - Backup
                     - Import
@@ -458,7 +462,7 @@ spec:
                 maxLength: 512
                 type: string
               execution:
-                description: What that agent says.
+                description: Progress and result of that task, written by the agent.
                 properties:
                   attempt:
                     description: The assignment's attempt.
@@ -474,11 +478,11 @@ spec:
                     format: int64
                     type: integer
                   heartbeatTime:
-                    description: When the agent last said so. Judged by how long it was seen unchanged, never against another clock.
+                    description: When the agent last reported. Judged by how long this stays unchanged, never against another clock.
                     format: date-time
                     type: string
                   nodeName:
-                    description: Node whose agent writes.
+                    description: The master whose agent reports.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -555,11 +559,11 @@ spec:
                 - name
                 type: object
               lastRunNow:
-                description: Value of the annotation run-now that was last obeyed, or that says so.
+                description: The last value of the annotation run-now that was acted on, or the value that marks it as done.
                 maxLength: 1024
                 type: string
               lastRunTime:
-                description: Slot of the newest run.
+                description: Scheduled time of the newest run.
                 format: date-time
                 type: string
               lastSuccessTime:
@@ -567,18 +571,18 @@ spec:
                 format: date-time
                 type: string
               missedRuns:
-                description: Slots that passed without a run. Absent while there was none.
+                description: Scheduled times that passed without a run. Absent if there were none.
                 properties:
                   count:
-                    description: How many, since the schedule was made; of one absence at most a hundred are counted.
+                    description: How many runs were missed or skipped since the schedule was created; at most 100 are counted per outage.
                     format: int64
                     type: integer
                   message:
-                    description: What was said then.
+                    description: The message that was reported then.
                     maxLength: 1024
                     type: string
                   time:
-                    description: When this was last noted.
+                    description: When a run was last noted as missed or skipped.
                     format: date-time
                     type: string
                 required:
@@ -591,7 +595,9 @@ spec:
                 maxLength: 64
                 type: string
               objectiveSeconds:
-                description: 'Greatest age the last success should have: 1.25 × interval + 900 s. Stays while the expression cannot be read.'
+                description: |-
+                  Maximum age that the last success should have: 1.25 × interval + 900 s. Unchanged while spec.schedule is
+                  invalid.
                 format: int64
                 type: integer
               observedGeneration:
@@ -599,7 +605,7 @@ spec:
                 format: int64
                 type: integer
               rehearsal:
-                description: What is known of rehearsals.
+                description: Times and result of the last rehearsal.
                 properties:
                   backupRef:
                     description: The backup that is being rehearsed, or was last.
@@ -617,7 +623,7 @@ spec:
                     format: date-time
                     type: string
                   lastResult:
-                    description: What the last one found.
+                    description: What the last rehearsal proved, or why it failed.
                     properties:
                       error:
                         description: Why it failed.
@@ -645,18 +651,18 @@ spec:
                     type: string
                 type: object
               retained:
-                description: The good backups of this schedule.
+                description: Number, size and age of this schedule's good backups.
                 properties:
                   bytes:
                     description: Bytes they take in the store.
                     format: int64
                     type: integer
                   count:
-                    description: How many.
+                    description: Number of good backups.
                     format: int64
                     type: integer
                   oldest:
-                    description: Completion of the oldest.
+                    description: When the oldest of them was completed.
                     format: date-time
                     type: string
                 required:

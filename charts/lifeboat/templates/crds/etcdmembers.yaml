@@ -46,7 +46,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: One master as its agent sees it. Made by the agent; the name is the node's.
+        description: One master as its agent sees it. The agent creates it, under the name of the Node.
         properties:
           status:
             default:
@@ -65,7 +65,7 @@ spec:
                 maxLength: 64
                 type: string
               agreement:
-                description: That the last comparison by this agent found the members equal.
+                description: Set if this agent's last comparison found the members equal.
                 properties:
                   members:
                     description: Names of the members that were compared.
@@ -75,11 +75,11 @@ spec:
                     maxItems: 16
                     type: array
                   revision:
-                    description: Up to which revision.
+                    description: The revision up to which the members' keys were hashed.
                     format: int64
                     type: integer
                   time:
-                    description: When it was seen.
+                    description: When the members were compared.
                     format: date-time
                     type: string
                 required:
@@ -95,10 +95,10 @@ spec:
                 maxItems: 16
                 type: array
               certificates:
-                description: The client certificate the agent uses.
+                description: Expiry of the client certificate that the agent uses for etcd.
                 properties:
                   notAfter:
-                    description: When it ends.
+                    description: When the certificate expires.
                     format: date-time
                     type: string
                 type: object
@@ -148,7 +148,7 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               dataDir:
-                description: etcd's data directory on the host.
+                description: etcd's data directory on the master.
                 maxLength: 1024
                 type: string
               dbSize:
@@ -165,7 +165,7 @@ spec:
                 format: int64
                 type: integer
               dbSizeInUse:
-                description: Used part of it, for people.
+                description: dbSizeInUseBytes, for people.
                 maxLength: 32
                 x-kubernetes-int-or-string: true
                 x-kubernetes-validations:
@@ -174,13 +174,13 @@ spec:
                 - message: 'm means thousandths: write 10M or 10Mi for ten million bytes'
                   rule: '!string(self).matches(''[mun]$'')'
               dbSizeInUseBytes:
-                description: Used part of it, bytes.
+                description: Part of the database that is in use, bytes. Defragmenting frees the rest.
                 format: int64
                 type: integer
               divergence:
                 description: |-
-                  That the last comparison by this agent found members with different data. It counts until a later one, by
-                  whichever agent, finds them equal.
+                  Set if this agent's last comparison found members with different data. It applies until a later comparison, by
+                  any agent, finds them equal.
                 properties:
                   members:
                     description: Each member that was compared, with its hash.
@@ -190,11 +190,11 @@ spec:
                     maxItems: 16
                     type: array
                   revision:
-                    description: Up to which revision.
+                    description: The revision up to which the members' keys were hashed.
                     format: int64
                     type: integer
                   time:
-                    description: When it was seen.
+                    description: When the members were compared.
                     format: date-time
                     type: string
                 required:
@@ -210,29 +210,29 @@ spec:
                 maxItems: 16
                 type: array
               errors:
-                description: What this member complains about besides alarms and a missing leader, in etcd's words.
+                description: Errors that this member reports besides alarms and a missing leader, in etcd's words.
                 items:
                   maxLength: 1024
                   type: string
                 maxItems: 16
                 type: array
               freeBytes:
-                description: Free space.
+                description: Free disk space on this master for restores and for buffering uploads, bytes.
                 properties:
                   dataDir:
-                    description: On the file system of etcd's data directory, without the 5 % of it that a restore leaves free.
+                    description: On the file system of etcd's data directory, minus the 5 % of it that a restore leaves free.
                     format: int64
                     type: integer
                   spool:
-                    description: On the file system of the spool.
+                    description: On the file system where the agent buffers uploads (the spool).
                     format: int64
                     type: integer
                 type: object
               hasLeader:
-                description: Whether it sees a leader.
+                description: Whether the member sees a leader. Without one it takes no writes.
                 type: boolean
               heartbeatTime:
-                description: When the agent last wrote. Judged by how long it was seen unchanged.
+                description: When the agent last reported. The operator judges by how long this stays unchanged, not by the time itself.
                 format: date-time
                 type: string
               highestRevisionSeen:
@@ -240,20 +240,20 @@ spec:
                 format: int64
                 type: integer
               hostId:
-                description: Random identity of the host, on its disk and not in etcd.
+                description: Random id of this master, stored on its disk and not in etcd. A location's `owner.json` lists these ids.
                 maxLength: 64
                 type: string
               isLeader:
-                description: Whether it leads.
+                description: Whether the member is etcd's leader.
                 type: boolean
               isLearner:
-                description: Whether it is a learner.
+                description: Whether the member is a learner, which is catching up and does not vote.
                 type: boolean
               lastRestore:
-                description: Outcome of the last restore on this host.
+                description: Outcome of the last restore on this master.
                 properties:
                   attempt:
-                    description: Attempt of the request.
+                    description: The spec.attempt of the EtcdRestore.
                     format: int32
                     type: integer
                   backupId:
@@ -262,11 +262,11 @@ spec:
                     type: string
                   message:
                     default: ''
-                    description: In words.
+                    description: The outcome, explained for people.
                     maxLength: 4096
                     type: string
                   outageSeconds:
-                    description: How long the API was away, seconds.
+                    description: How long the API was down, seconds.
                     format: int64
                     type: integer
                   outcome:
@@ -282,7 +282,7 @@ spec:
                     maxLength: 64
                     type: string
                   revision:
-                    description: Revision after it.
+                    description: etcd's revision after the restore.
                     format: int64
                     type: integer
                   spec:
@@ -301,7 +301,7 @@ spec:
                 type: object
               loopbackApiServer:
                 description: |-
-                  Whether this master's API server speaks to etcd by loopback alone, and so to this member. Where all do, a
+                  Whether this master's API server connects to etcd only over loopback, and so only to this member. If all do, a
                   restored etcd is started once instead of twice.
                 type: boolean
               memberId:
@@ -317,21 +317,21 @@ spec:
                 format: int64
                 type: integer
               openingPort:
-                description: Port on this master's loopback at which its agent opens backups for reading; absent where it may not.
+                description: Port on this master's loopback at which its agent opens backups for reading; absent if it may not.
                 format: int32
                 maximum: 65535.0
                 minimum: 1.0
                 type: integer
               platform:
-                description: 'What kind of control plane this is: StaticPods, Kublr, or a word for one that is recognised but not understood.'
+                description: 'Kind of control plane: StaticPods, Kublr, or the name of one that Lifeboat recognises but does not support.'
                 maxLength: 64
                 type: string
               problem:
-                description: Why the member cannot be used, in words; absent where it can.
+                description: Why the member cannot be backed up; absent if it can.
                 maxLength: 4096
                 type: string
               quota:
-                description: Quota of the database.
+                description: Size at which etcd raises the alarm NOSPACE (--quota-backend-bytes).
                 maxLength: 32
                 x-kubernetes-int-or-string: true
                 x-kubernetes-validations:
@@ -340,7 +340,7 @@ spec:
                 - message: 'm means thousandths: write 10M or 10Mi for ten million bytes'
                   rule: '!string(self).matches(''[mun]$'')'
               restoreObstacle:
-                description: Why this master could not take part in a restore of all, in words; absent where it could.
+                description: Why this master could not take part in a restore of all masters; absent if it could.
                 maxLength: 1024
                 type: string
               revision:
@@ -351,18 +351,18 @@ spec:
                 additionalProperties:
                   maxLength: 4096
                   type: string
-                description: etcd tools on this host by minor version.
+                description: Versions of etcd's tools on this master, by minor version.
                 maxProperties: 64
                 type: object
               unreachableLocations:
                 description: |-
-                  Locations that this agent reaches, but the executor of a restore would not: it runs on the host itself, without
-                  the API.
+                  Locations that this agent can reach, but a restore could not: its executor runs outside the pod, without the
+                  API.
                 items:
                   description: A location that cannot be reached from a host.
                   properties:
                     message:
-                      description: Why not, in words.
+                      description: Why the executor cannot reach it.
                       maxLength: 800
                       type: string
                     name:
@@ -376,7 +376,7 @@ spec:
                 maxItems: 64
                 type: array
               version:
-                description: Version of the etcd server.
+                description: Version of the etcd server on this master.
                 maxLength: 64
                 type: string
             type: object

@@ -44,7 +44,7 @@ spec:
             properties:
               approval:
                 default: ''
-                description: Copy status.approvalCode here; anything else and nothing happens.
+                description: Copy status.approvalCode here to start the recovery. Any other value starts nothing.
                 maxLength: 64
                 type: string
               attempt:
@@ -54,7 +54,7 @@ spec:
                 minimum: 1.0
                 type: integer
               backupRef:
-                description: The EtcdBackup. It is pinned first, and stays so.
+                description: The EtcdBackup to take the objects from. It is pinned first, and stays pinned.
                 properties:
                   name:
                     description: Name of the object.
@@ -66,7 +66,7 @@ spec:
                 type: object
               bindVolumes:
                 default: false
-                description: 'Gives claims their volumes again that are still there. Default: false.'
+                description: 'Bind recovered PersistentVolumeClaims to their old volumes again, if those still exist. Default: false.'
                 type: boolean
               identitySecretRef:
                 description: The age identity for an encrypted backup.
@@ -86,7 +86,7 @@ spec:
                 - name
                 type: object
               objects:
-                description: Only these, as KIND/NAME.
+                description: Recover only these objects, as KIND/NAME.
                 items:
                   maxLength: 600
                   type: string
@@ -95,21 +95,21 @@ spec:
                 type: array
               replace:
                 default: false
-                description: 'Makes objects that exist and differ as they were. Default: false.'
+                description: 'Overwrite objects that exist and differ from the backup. Default: false.'
                 type: boolean
               selector:
-                description: Only those with these labels, as for `kubectl -l`.
+                description: Recover only objects with these labels, as for `kubectl -l`.
                 maxLength: 1024
                 minLength: 1
                 type: string
               serviceAccountName:
-                description: The ServiceAccount of this namespace that reads and writes the cluster.
+                description: The ServiceAccount of this namespace whose permissions are used to read and write the cluster.
                 maxLength: 253
                 minLength: 1
                 pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                 type: string
               targetNamespace:
-                description: The namespace that the objects were in. Alone, it means all of them.
+                description: The namespace that the objects were in. Without objects or selector, everything in it is recovered.
                 maxLength: 63
                 minLength: 1
                 pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
@@ -119,7 +119,7 @@ spec:
             - serviceAccountName
             type: object
             x-kubernetes-validations:
-            - message: 'say what is to come back: set targetNamespace, objects or selector'
+            - message: 'say what to recover: set targetNamespace, objects or selector'
               rule: has(self.targetNamespace) || has(self.objects) || has(self.selector)
             - message: set objects or selector, not both
               rule: '!(has(self.objects) && has(self.selector))'
@@ -133,7 +133,7 @@ spec:
                 maxLength: 64
                 type: string
               assignment:
-                description: The agent asked to act.
+                description: Which master's agent the operator has asked to plan or carry out the recovery.
                 properties:
                   attempt:
                     description: Counts the assignments of this object, from 1.
@@ -141,12 +141,12 @@ spec:
                     minimum: 0.0
                     type: integer
                   nodeName:
-                    description: Node whose agent is to act.
+                    description: The master whose agent is to do the task.
                     maxLength: 253
                     minLength: 1
                     type: string
                   task:
-                    description: What to do.
+                    description: The task that the agent is to do.
                     enum:
                     - Backup
                     - Import
@@ -213,7 +213,7 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               execution:
-                description: What that agent says.
+                description: Progress and result of that task, written by the agent.
                 properties:
                   attempt:
                     description: The assignment's attempt.
@@ -229,11 +229,11 @@ spec:
                     format: int64
                     type: integer
                   heartbeatTime:
-                    description: When the agent last said so. Judged by how long it was seen unchanged, never against another clock.
+                    description: When the agent last reported. Judged by how long this stays unchanged, never against another clock.
                     format: date-time
                     type: string
                   nodeName:
-                    description: Node whose agent writes.
+                    description: The master whose agent reports.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -241,7 +241,7 @@ spec:
                     description: Present once the task is over.
                     properties:
                       error:
-                        description: Why nothing came of it.
+                        description: Why the task failed.
                         properties:
                           message:
                             description: What happened and what to do about it.
@@ -259,22 +259,22 @@ spec:
                         description: The approved plan was carried out.
                         properties:
                           blocked:
-                            description: Objects that are refused, or still being deleted.
+                            description: Number of objects that are refused, or still being deleted.
                             format: int64
                             type: integer
                           digest:
-                            description: Stands for the steps.
+                            description: Digest of the plan's steps.
                             maxLength: 64
                             type: string
                           lines:
-                            description: The details.
+                            description: The plan or outcome in detail, as lines for people.
                             items:
                               maxLength: 400
                               type: string
                             maxItems: 300
                             type: array
                           objects:
-                            description: Objects that are written.
+                            description: Number of objects that are written.
                             format: int64
                             type: integer
                         required:
@@ -287,22 +287,22 @@ spec:
                         description: A plan; nothing was written.
                         properties:
                           blocked:
-                            description: Objects that are refused, or still being deleted.
+                            description: Number of objects that are refused, or still being deleted.
                             format: int64
                             type: integer
                           digest:
-                            description: Stands for the steps.
+                            description: Digest of the plan's steps.
                             maxLength: 64
                             type: string
                           lines:
-                            description: The details.
+                            description: The plan or outcome in detail, as lines for people.
                             items:
                               maxLength: 400
                               type: string
                             maxItems: 300
                             type: array
                           objects:
-                            description: Objects that are written.
+                            description: Number of objects that are written.
                             format: int64
                             type: integer
                         required:
@@ -369,22 +369,22 @@ spec:
                 description: What was done.
                 properties:
                   blocked:
-                    description: Objects that are refused, or still being deleted.
+                    description: Number of objects that are refused, or still being deleted.
                     format: int64
                     type: integer
                   digest:
-                    description: Stands for the steps.
+                    description: Digest of the plan's steps.
                     maxLength: 64
                     type: string
                   lines:
-                    description: The details.
+                    description: The plan or outcome in detail, as lines for people.
                     items:
                       maxLength: 400
                       type: string
                     maxItems: 300
                     type: array
                   objects:
-                    description: Objects that are written.
+                    description: Number of objects that are written.
                     format: int64
                     type: integer
                 required:
@@ -397,22 +397,22 @@ spec:
                 description: What would be done.
                 properties:
                   blocked:
-                    description: Objects that are refused, or still being deleted.
+                    description: Number of objects that are refused, or still being deleted.
                     format: int64
                     type: integer
                   digest:
-                    description: Stands for the steps.
+                    description: Digest of the plan's steps.
                     maxLength: 64
                     type: string
                   lines:
-                    description: The details.
+                    description: The plan or outcome in detail, as lines for people.
                     items:
                       maxLength: 400
                       type: string
                     maxItems: 300
                     type: array
                   objects:
-                    description: Objects that are written.
+                    description: Number of objects that are written.
                     format: int64
                     type: integer
                 required:
@@ -422,7 +422,7 @@ spec:
                 - objects
                 type: object
               requestDigest:
-                description: The request that this status is about.
+                description: Digest of the request that this status describes.
                 maxLength: 64
                 type: string
             type: object

@@ -56,7 +56,7 @@ spec:
             properties:
               approval:
                 default: ''
-                description: Copy status.plan.approvalCode here; anything else and nothing happens.
+                description: Copy status.plan.approvalCode here to start the restore. Any other value starts nothing.
                 maxLength: 64
                 type: string
               attempt:
@@ -71,13 +71,13 @@ spec:
                   rule: self >= oldSelf
               cancel:
                 default: false
-                description: 'Calls the restore off; honoured until the decision. Default: false.'
+                description: 'Cancels the restore; honoured until the masters have decided to commit or roll back. Default: false.'
                 type: boolean
               cluster:
                 description: Restores every member from a backup.
                 properties:
                   coordinationRef:
-                    description: Location for order and marks; needed when the source is ReadOnly.
+                    description: Location through which the masters coordinate the restore; needed if the backup's location is ReadOnly.
                     properties:
                       name:
                         description: Name of the object.
@@ -117,18 +117,18 @@ spec:
                     - message: set exactly one of identitySecretRef, hostFile
                       rule: '[has(self.identitySecretRef), has(self.hostFile)].exists_one(x, x)'
                   from:
-                    description: Which backup.
+                    description: 'The backup to restore: set exactly one of backupRef, latest, archive.'
                     properties:
                       archive:
                         description: An archive that need not have an EtcdBackup.
                         properties:
                           backupId:
-                            description: The archive's identity there.
+                            description: The archive's backupId, as `lifeboat backup list` shows it.
                             maxLength: 64
                             minLength: 1
                             type: string
                           locationRef:
-                            description: The location.
+                            description: The EtcdBackupLocation that holds the archive.
                             properties:
                               name:
                                 description: Name of the object.
@@ -143,7 +143,7 @@ spec:
                         - locationRef
                         type: object
                       backupRef:
-                        description: An EtcdBackup.
+                        description: An EtcdBackup of this namespace, by name.
                         properties:
                           name:
                             description: Name of the object.
@@ -154,10 +154,10 @@ spec:
                         - name
                         type: object
                       latest:
-                        description: The newest good backup.
+                        description: The newest good backup of a schedule or in a location.
                         properties:
                           locationRef:
-                            description: In this location.
+                            description: Choose among the backups in this EtcdBackupLocation.
                             properties:
                               name:
                                 description: Name of the object.
@@ -168,11 +168,11 @@ spec:
                             - name
                             type: object
                           notAfter:
-                            description: None newer than this.
+                            description: Ignore backups newer than this time.
                             format: date-time
                             type: string
                           scheduleRef:
-                            description: Of this schedule.
+                            description: Choose among the backups of this EtcdBackupSchedule.
                             properties:
                               name:
                                 description: Name of the object.
@@ -192,10 +192,10 @@ spec:
                       rule: '[has(self.backupRef), has(self.latest), has(self.archive)].exists_one(x, x)'
                   holdBeforeRelease:
                     default: false
-                    description: 'Waits after the decision, before any API server starts, for `lifeboat restore release`. Default: false.'
+                    description: 'After the masters'' decision, and before any API server starts, wait for `lifeboat restore release`. Default: false.'
                     type: boolean
                   lost:
-                    description: Masters destroyed, or to be wiped before they are powered on. Every other known master takes part.
+                    description: Masters that are destroyed, or will be wiped before they are powered on. Every other known master takes part.
                     items:
                       description: Name of a Kubernetes node.
                       maxLength: 253
@@ -206,7 +206,9 @@ spec:
                     x-kubernetes-list-type: set
                   restartKubelets:
                     default: ControlPlane
-                    description: 'Which kubelets are restarted afterwards. Default: "ControlPlane".'
+                    description: |-
+                      Which kubelets are restarted afterwards: ControlPlane (the masters'), All (also the workers', one after another)
+                      or None. Default: "ControlPlane".
                     enum:
                     - ControlPlane
                     - None
@@ -214,7 +216,9 @@ spec:
                     type: string
                   safetyBackup:
                     default: Required
-                    description: 'Backup of the state about to be replaced. Default: "Required".'
+                    description: |-
+                      Whether the state about to be replaced is backed up first. Required: no restore without that, unless etcd no
+                      longer serves. BestEffort: tried once. Skip: not taken. Default: "Required".
                     enum:
                     - Required
                     - BestEffort
@@ -224,18 +228,18 @@ spec:
                     default:
                       outageSeconds: 900
                       stageSeconds: 3600
-                    description: Bounds on time.
+                    description: Time limits for staging the data and for the outage of the API.
                     properties:
                       outageSeconds:
                         default: 900
-                        description: 'Longest time without API before everything is put back, seconds. Default: 900.'
+                        description: 'Longest time that the API may be down before the restore is rolled back, seconds. Default: 900.'
                         format: int64
                         maximum: 86400.0
                         minimum: 60.0
                         type: integer
                       stageSeconds:
                         default: 3600
-                        description: 'Longest staging, seconds. Default: 3600.'
+                        description: 'Longest time to download the backup and put its data on each master''s disk, seconds. Default: 3600.'
                         format: int64
                         maximum: 86400.0
                         minimum: 60.0
@@ -248,7 +252,7 @@ spec:
                 description: Re-initialises one member from the quorum.
                 properties:
                   nodeName:
-                    description: The master whose member it is.
+                    description: The master whose member is re-initialised (the name of its Node).
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -277,7 +281,7 @@ spec:
             description: What is known of a restore.
             properties:
               assignment:
-                description: The agent asked to plan or order.
+                description: Which master's agent the operator has asked to plan the restore or write its order.
                 properties:
                   attempt:
                     description: Counts the assignments of this object, from 1.
@@ -285,12 +289,12 @@ spec:
                     minimum: 0.0
                     type: integer
                   nodeName:
-                    description: Node whose agent is to act.
+                    description: The master whose agent is to do the task.
                     maxLength: 253
                     minLength: 1
                     type: string
                   task:
-                    description: What to do.
+                    description: The task that the agent is to do.
                     enum:
                     - Backup
                     - Import
@@ -316,7 +320,7 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               attempt:
-                description: The attempt that this status is of.
+                description: The spec.attempt that this status describes.
                 format: int32
                 type: integer
               conditions:
@@ -365,7 +369,7 @@ spec:
                 maxLength: 64
                 type: string
               execution:
-                description: What that agent says.
+                description: Progress and result of that task, written by the agent.
                 properties:
                   attempt:
                     description: The assignment's attempt.
@@ -381,11 +385,11 @@ spec:
                     format: int64
                     type: integer
                   heartbeatTime:
-                    description: When the agent last said so. Judged by how long it was seen unchanged, never against another clock.
+                    description: When the agent last reported. Judged by how long this stays unchanged, never against another clock.
                     format: date-time
                     type: string
                   nodeName:
-                    description: Node whose agent writes.
+                    description: The master whose agent reports.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -393,14 +397,14 @@ spec:
                     description: Present once the task is over.
                     properties:
                       ended:
-                        description: 'Of Order for one member: how it ended.'
+                        description: 'Order for one member: how the re-initialisation ended.'
                         properties:
                           message:
-                            description: In words.
+                            description: The outcome, explained for people.
                             maxLength: 4096
                             type: string
                           rejoined:
-                            description: Whether the member is back as a new one; else its old data is in place.
+                            description: True if the member rejoined as a new member; false if its old data is in place.
                             type: boolean
                           restoreId:
                             description: Identity of the run.
@@ -427,19 +431,19 @@ spec:
                         - reason
                         type: object
                       member:
-                        description: 'Of Plan for one member: what its agent found out.'
+                        description: 'Plan for one member: what its agent found out.'
                         properties:
                           findings:
-                            description: What speaks against it, or is to be known.
+                            description: Blockers and warnings for the plan.
                             items:
                               description: Something that speaks against a restore, or is to be known before it is approved.
                               properties:
                                 kind:
-                                  description: A name of [`crate::finding::FindingKind`]; one from a newer agent blocks.
+                                  description: Kind of the blocker or warning. A kind that the operator does not know, from a newer agent, is a blocker.
                                   maxLength: 64
                                   type: string
                                 message:
-                                  description: In words, with what to do about it.
+                                  description: What was found, and what to do about it.
                                   maxLength: 900
                                   type: string
                               required:
@@ -449,19 +453,19 @@ spec:
                             maxItems: 64
                             type: array
                           master:
-                            description: The master.
+                            description: The master whose member would be re-initialised.
                             properties:
                               name:
                                 description: Name of its member.
                                 maxLength: 253
                                 type: string
                               nodeName:
-                                description: The node.
+                                description: Name of the master's Node.
                                 maxLength: 253
                                 minLength: 1
                                 type: string
                               peerURL:
-                                description: Its peer URL.
+                                description: The URL at which the other members reach its member.
                                 maxLength: 512
                                 type: string
                               platform:
@@ -480,7 +484,7 @@ spec:
                             - version
                             type: object
                           member:
-                            description: Its member as it is, and whether the others can spare it.
+                            description: The member's state, and whether the others keep quorum without it.
                             properties:
                               databaseSize:
                                 description: Size of the database that it gets from the others.
@@ -492,7 +496,7 @@ spec:
                                 - message: 'm means thousandths: write 10M or 10Mi for ten million bytes'
                                   rule: '!string(self).matches(''[mun]$'')'
                               free:
-                                description: Free room where its data lies.
+                                description: Free space on the file system of its data directory.
                                 maxLength: 32
                                 x-kubernetes-int-or-string: true
                                 x-kubernetes-validations:
@@ -511,12 +515,12 @@ spec:
                                 type: string
                               quorum:
                                 default: ''
-                                description: The arithmetic of the quorum, in words.
+                                description: How many members vote and how many are needed for quorum, for people.
                                 maxLength: 1024
                                 type: string
                               state:
                                 default: ''
-                                description: How it is, in words.
+                                description: The member's current state, for people.
                                 maxLength: 1024
                                 type: string
                             required:
@@ -527,10 +531,10 @@ spec:
                         - member
                         type: object
                       order:
-                        description: 'Of Order: the order that counts.'
+                        description: 'Order: the order that the masters carry out.'
                         properties:
                           bumpTo:
-                            description: Absolute revision from which the restored cluster goes on.
+                            description: The revision from which the restored cluster continues.
                             format: int64
                             type: integer
                           restoreId:
@@ -542,18 +546,18 @@ spec:
                         - restoreId
                         type: object
                       plan:
-                        description: 'Of Plan: what the agent found out.'
+                        description: 'Plan: what the agent found out.'
                         properties:
                           backup:
                             description: The backup, as its manifest says.
                             properties:
                               backupId:
-                                description: Its identity in the bucket.
+                                description: 'The backupId: the name of the archive in its location.'
                                 maxLength: 64
                                 type: string
                               cluster:
                                 default: ''
-                                description: UID of the kube-system namespace of the cluster it is of.
+                                description: UID of the kube-system namespace of the cluster that was backed up.
                                 maxLength: 64
                                 type: string
                               contentHash:
@@ -563,7 +567,7 @@ spec:
                                 type: string
                               location:
                                 default: ''
-                                description: Name of the location it lies in.
+                                description: Name of the EtcdBackupLocation that holds it.
                                 maxLength: 253
                                 type: string
                               revision:
@@ -584,7 +588,7 @@ spec:
                             - sha256
                             type: object
                           changes:
-                            description: What changed since the backup, by resource; empty where it could not be compared, which a finding says.
+                            description: What changed since the backup, by resource; empty if it could not be compared, which a finding then says.
                             items:
                               description: Changes of one resource since the backup.
                               properties:
@@ -617,20 +621,20 @@ spec:
                             maxLength: 64
                             type: string
                           etcdVersion:
-                            description: Version of the etcd that the backup is of.
+                            description: Version of the etcd that was backed up.
                             maxLength: 64
                             type: string
                           findings:
-                            description: What speaks against it, or is to be known.
+                            description: Blockers and warnings for the plan.
                             items:
                               description: Something that speaks against a restore, or is to be known before it is approved.
                               properties:
                                 kind:
-                                  description: A name of [`crate::finding::FindingKind`]; one from a newer agent blocks.
+                                  description: Kind of the blocker or warning. A kind that the operator does not know, from a newer agent, is a blocker.
                                   maxLength: 64
                                   type: string
                                 message:
-                                  description: In words, with what to do about it.
+                                  description: What was found, and what to do about it.
                                   maxLength: 900
                                   type: string
                               required:
@@ -669,14 +673,14 @@ spec:
                             description: Volumes that need a restore of their own.
                             properties:
                               missingAfter:
-                                description: Made since the backup.
+                                description: 'PersistentVolumes created since the backup: their objects will be missing after the restore.'
                                 items:
                                   maxLength: 253
                                   type: string
                                 maxItems: 500
                                 type: array
                               reappear:
-                                description: Deleted since the backup.
+                                description: 'PersistentVolumes deleted since the backup: their objects will reappear.'
                                 items:
                                   maxLength: 253
                                   type: string
@@ -739,29 +743,29 @@ spec:
                 - message: attempt never decreases
                   rule: self.attempt >= oldSelf.attempt
               kind:
-                description: Cluster or Member, for the column.
+                description: Cluster (all masters) or Member (one member).
                 maxLength: 64
                 type: string
               nodes:
-                description: How far each master is; written by its agent.
+                description: Progress of each master, written by its agent.
                 items:
                   description: How far one master is.
                   properties:
                     message:
-                      description: In words.
+                      description: Details of that step, for people.
                       maxLength: 4096
                       type: string
                     nodeName:
-                      description: The node.
+                      description: Name of the master's Node.
                       maxLength: 253
                       minLength: 1
                       type: string
                     step:
-                      description: Its step.
+                      description: The step of the restore that this master is at.
                       maxLength: 64
                       type: string
                     time:
-                      description: When.
+                      description: When the agent reported this.
                       format: date-time
                       type: string
                   required:
@@ -773,7 +777,7 @@ spec:
                 - nodeName
                 x-kubernetes-list-type: map
               nodesReady:
-                description: Such as "2/3", for the column.
+                description: How many of the masters that take part have reported, such as "2/3".
                 maxLength: 64
                 type: string
               observedGeneration:
@@ -781,7 +785,7 @@ spec:
                 format: int64
                 type: integer
               outageSeconds:
-                description: How long the API was away, seconds.
+                description: How long the API was down, seconds.
                 format: int64
                 type: integer
               phase:
@@ -789,22 +793,22 @@ spec:
                 maxLength: 64
                 type: string
               plan:
-                description: What would happen.
+                description: What the restore would do. Read it before you approve.
                 properties:
                   approvalCode:
                     description: Copy it into spec.approval to start.
                     maxLength: 64
                     type: string
                   backup:
-                    description: The backup.
+                    description: The backup that would be restored.
                     properties:
                       backupId:
-                        description: Its identity in the bucket.
+                        description: 'The backupId: the name of the archive in its location.'
                         maxLength: 64
                         type: string
                       cluster:
                         default: ''
-                        description: UID of the kube-system namespace of the cluster it is of.
+                        description: UID of the kube-system namespace of the cluster that was backed up.
                         maxLength: 64
                         type: string
                       contentHash:
@@ -814,7 +818,7 @@ spec:
                         type: string
                       location:
                         default: ''
-                        description: Name of the location it lies in.
+                        description: Name of the EtcdBackupLocation that holds it.
                         maxLength: 253
                         type: string
                       revision:
@@ -835,14 +839,14 @@ spec:
                     - sha256
                     type: object
                   blockers:
-                    description: 'What must be mended before it can be approved: its kind, a colon, and the words.'
+                    description: 'What must be fixed before the plan can be approved, each as `Kind: message`.'
                     items:
                       maxLength: 1024
                       type: string
                     maxItems: 64
                     type: array
                   bumpTo:
-                    description: Absolute revision from which the restored cluster goes on.
+                    description: The revision from which the restored cluster continues.
                     format: int64
                     type: integer
                   changes:
@@ -875,14 +879,14 @@ spec:
                     maxItems: 500
                     type: array
                   dataLoss:
-                    description: What goes back.
+                    description: The span of time and revisions whose changes the restore undoes.
                     properties:
                       from:
                         description: Time of the backup.
                         format: date-time
                         type: string
                       revisions:
-                        description: Revisions between them.
+                        description: Number of revisions between the backup and the plan.
                         format: int64
                         type: integer
                       to:
@@ -893,7 +897,7 @@ spec:
                     - revisions
                     type: object
                   diskNeeded:
-                    description: Room needed on each data file system.
+                    description: Free space needed on each master's file system for etcd's data.
                     maxLength: 32
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
@@ -902,11 +906,11 @@ spec:
                     - message: 'm means thousandths: write 10M or 10Mi for ten million bytes'
                       rule: '!string(self).matches(''[mun]$'')'
                   estimatedOutageSeconds:
-                    description: How long the API will be away, seconds.
+                    description: Estimate of how long the API will be down, seconds.
                     format: int64
                     type: integer
                   lost:
-                    description: The masters that are lost.
+                    description: The masters that were declared lost, and do not take part.
                     items:
                       description: A master of a plan.
                       properties:
@@ -915,12 +919,12 @@ spec:
                           maxLength: 253
                           type: string
                         nodeName:
-                          description: The node.
+                          description: Name of the master's Node.
                           maxLength: 253
                           minLength: 1
                           type: string
                         peerURL:
-                          description: Its peer URL.
+                          description: The URL at which the other members reach its member.
                           maxLength: 512
                           type: string
                         platform:
@@ -953,7 +957,7 @@ spec:
                         - message: 'm means thousandths: write 10M or 10Mi for ten million bytes'
                           rule: '!string(self).matches(''[mun]$'')'
                       free:
-                        description: Free room where its data lies.
+                        description: Free space on the file system of its data directory.
                         maxLength: 32
                         x-kubernetes-int-or-string: true
                         x-kubernetes-validations:
@@ -972,12 +976,12 @@ spec:
                         type: string
                       quorum:
                         default: ''
-                        description: The arithmetic of the quorum, in words.
+                        description: How many members vote and how many are needed for quorum, for people.
                         maxLength: 1024
                         type: string
                       state:
                         default: ''
-                        description: How it is, in words.
+                        description: The member's current state, for people.
                         maxLength: 1024
                         type: string
                     required:
@@ -993,12 +997,12 @@ spec:
                           maxLength: 253
                           type: string
                         nodeName:
-                          description: The node.
+                          description: Name of the master's Node.
                           maxLength: 253
                           minLength: 1
                           type: string
                         peerURL:
-                          description: Its peer URL.
+                          description: The URL at which the other members reach its member.
                           maxLength: 512
                           type: string
                         platform:
@@ -1019,21 +1023,21 @@ spec:
                     maxItems: 9
                     type: array
                   nonce:
-                    description: Makes the code that of this plan and no other.
+                    description: Random value that makes the approval code unique to this plan.
                     maxLength: 64
                     type: string
                   persistentVolumes:
                     description: Volumes that need a restore of their own.
                     properties:
                       missingAfter:
-                        description: Made since the backup.
+                        description: 'PersistentVolumes created since the backup: their objects will be missing after the restore.'
                         items:
                           maxLength: 253
                           type: string
                         maxItems: 500
                         type: array
                       reappear:
-                        description: Deleted since the backup.
+                        description: 'PersistentVolumes deleted since the backup: their objects will reappear.'
                         items:
                           maxLength: 253
                           type: string
@@ -1041,7 +1045,7 @@ spec:
                         type: array
                     type: object
                   warnings:
-                    description: 'What to know before approving: its kind, a colon, and the words.'
+                    description: 'What to know before approving, each as `Kind: message`.'
                     items:
                       maxLength: 1024
                       type: string
@@ -1057,38 +1061,38 @@ spec:
                 format: int64
                 type: integer
               step:
-                description: Such as "4/10 Quiesce", for the column.
+                description: The step that the restore is at, such as "4/10 Quiesce".
                 maxLength: 64
                 type: string
               workers:
-                description: How the other nodes fared.
+                description: Whether the worker nodes came back after the restore.
                 properties:
                   back:
-                    description: Those whose leases advance again.
+                    description: Number of workers whose Node leases are being renewed again.
                     format: int32
                     type: integer
                   restarts:
-                    description: The restart of their kubelets, where that was asked for and the operator may do it.
+                    description: Progress of restarting the workers' kubelets, if that was requested and the operator may do it.
                     properties:
                       completionTime:
-                        description: When nothing more was to be restarted.
+                        description: When the restarts ended.
                         format: date-time
                         type: string
                       nodeName:
-                        description: The last worker that had its turn, or has it.
+                        description: The worker whose kubelet is being restarted, or was last.
                         maxLength: 253
                         minLength: 1
                         type: string
                       problem:
-                        description: Why it ended before every worker had its turn.
+                        description: Why the restarts ended before every worker was handled.
                         maxLength: 1024
                         type: string
                       restarted:
-                        description: Workers that are back after it.
+                        description: Number of workers that came back after their kubelet was restarted.
                         format: int32
                         type: integer
                       skipped:
-                        description: Workers that were passed over because they were not heard of or not Ready; the first fifty.
+                        description: Workers that were skipped because they were silent or not Ready; the first fifty.
                         items:
                           description: Name of a Kubernetes node.
                           maxLength: 253
@@ -1097,14 +1101,14 @@ spec:
                         maxItems: 50
                         type: array
                       startTime:
-                        description: Since when it has its turn; absent once that is over.
+                        description: When that worker's restart began; absent once it is over.
                         format: date-time
                         type: string
                     required:
                     - restarted
                     type: object
                   silent:
-                    description: Those whose leases do not; the first fifty.
+                    description: Workers whose Node leases are not being renewed; the first fifty.
                     items:
                       description: Name of a Kubernetes node.
                       maxLength: 253
@@ -1113,7 +1117,7 @@ spec:
                     maxItems: 50
                     type: array
                   total:
-                    description: All of them.
+                    description: Number of worker nodes.
                     format: int32
                     type: integer
                 required:
