@@ -92,7 +92,7 @@ async fn kublrs_pod_is_told_to_reinitialise_where_nobody_answers_only_if_somebod
     assert!(code == 4 && words.contains("/etc/hosts") && words.contains("--no-quorum-check"), "{code}: {words}");
     assert!(!command.exists());
     let (code, words) = master.enter(&["etcd", "reinitialize", "--no-quorum-check"]).await;
-    assert!(code == 0 && words.contains("etcd's pod obeys"), "{code}: {words}");
+    assert!(code == 0 && words.contains("etcd's pod runs it"), "{code}: {words}");
     assert_eq!(std::fs::read_to_string(&command).unwrap(), "reinitialize\n");
 }
 

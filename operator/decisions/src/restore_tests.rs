@@ -1005,7 +1005,7 @@ fn a_plan_waits_for_an_agent_and_goes_to_another_when_one_is_silent_or_fails() {
     for answer in [json!({}), json!({"plan": report(json!({"backup": {"backupId": OTHER_ID}}))})] {
         world.agent_says(Some(answer));
         world.step(220);
-        assert_shown(&world.object(), ExpectedReady::Troubled("SnapshotFailed"), "reported");
+        assert_shown(&world.object(), ExpectedReady::Troubled("SnapshotFailed"), "returned no plan");
     }
 }
 
