@@ -18,9 +18,11 @@ use lifeboat_testbed::{Signal, Testbed, TestbedNode, TestbedOptions};
 use serde_json::{Value, json};
 use tokio::process::{Child, Command};
 
+const README: &str = include_str!("../../README.md");
 const TUTORIAL: &str = include_str!("../../docs/tutorial.md");
 const AFTER_A_RESTORE: &str = include_str!("../../docs/how-to/after-a-restore.md");
 const ALARMS: &str = include_str!("../../docs/how-to/alarms.md");
+const ALL_LOST: &str = include_str!("../../docs/how-to/all-masters-lost.md");
 const COMPARE: &str = include_str!("../../docs/how-to/compare-members.md");
 const ENCRYPT: &str = include_str!("../../docs/how-to/encrypt.md");
 const FIND_AGAIN: &str = include_str!("../../docs/how-to/find-backups-again.md");
@@ -29,11 +31,13 @@ const KUBEADM: &str = include_str!("../../docs/how-to/kubeadm-by-hand.md");
 const ON_A_MASTER: &str = include_str!("../../docs/how-to/on-a-master.md");
 const ONE_MACHINE: &str = include_str!("../../docs/how-to/one-machine.md");
 const ONE_MEMBER: &str = include_str!("../../docs/how-to/one-member.md");
+const ONE_OBJECT: &str = include_str!("../../docs/how-to/one-object.md");
 const ALL_MASTERS: &str = include_str!("../../docs/how-to/restore-all-masters.md");
 const STOCK_TOOLS: &str = include_str!("../../docs/how-to/restore-by-hand.md");
 const BY_OBJECT: &str = include_str!("../../docs/how-to/restore-by-object.md");
 const RETENTION: &str = include_str!("../../docs/how-to/retention.md");
 const SCHEDULE: &str = include_str!("../../docs/how-to/schedule.md");
+const TAKE_OVER: &str = include_str!("../../docs/how-to/take-over.md");
 
 const LIMIT: Duration = Duration::from_secs(150);
 /// There is no kubelet here to carry out `kubectl -n NAMESPACE exec POD --`; typed on the pod's master, this does.
@@ -337,6 +341,43 @@ async fn encrypt(admin: &mut Administrator) -> Result<()> {
     Ok(())
 }
 
+async fn disaster_kit(admin: &mut Administrator) -> Result<()> {
+    let lines = filled(commands(ALL_LOST, "kit"), &[("secret/offsite", "secret/offsite configmap/offsite")]);
+    let kit = admin.enter_on("master-0", [lines, line("cat kit-prod.txt")].concat()).await?;
+    see(&kit, &["lifeboat rebuild --location offsite.yaml", "--trust-keys kit-prod.txt"])
+}
+
+async fn who_may_open(admin: &mut Administrator) -> Result<()> {
+    let ask = "kubectl -n lifeboat auth can-i open etcdbackups.etcd.lifeboat.dev --as jo";
+    admin.wait(admin.laptop(&line(ask))?, 1).await?;
+    admin.enter(commands(ONE_OBJECT, "who may")).await?;
+    admin.enter(line(&format!("until {ask}; do sleep 0.2; done"))).await.map(drop)
+}
+
+/// From other masters, and back from a drill that has replaced these.
+async fn take_over(admin: &mut Administrator) -> Result<()> {
+    let place = admin.cluster.place_of(&admin.scheduled(1).await?[0]);
+    let file =
+        place.ancestors().map(|above| above.join("owner.json")).find(|file| file.exists()).context("no owner")?;
+    for is_drill in [false, true] {
+        let (mut owner, other): (Value, _) = (serde_json::from_slice(&fs::read(&file)?)?, "0".repeat(32));
+        let replaced = std::mem::replace(&mut owner["payload"]["hosts"], json!([other]));
+        let rebuild =
+            is_drill.then(|| json!({"apiServer": "192.0.2.1:6443", "revision": 1, "replacedHosts": replaced}));
+        owner["payload"]["takenOver"] = json!({"by": other, "time": "2026-11-24T06:00:00Z", "rebuild": rebuild});
+        fs::write(&file, owner.to_string())?;
+        admin.cluster.relist("offsite").await?;
+        admin.cluster.wait_for("etcdbl", "offsite", LIMIT, |one| is_condition(one, "Writable", "False")).await?;
+
+        let shown = admin.enter(commands(TAKE_OVER, "look")).await?;
+        see(&shown, &[if is_drill { "rebuilt on other machines" } else { "these archives belong to the hosts" }])?;
+        let value = if is_drill { word_after(&shown, "take-over=")? } else { "$uid" };
+        admin.enter(filled(commands(TAKE_OVER, "take over"), &[("$uid", value)])).await?;
+        admin.back_up(&format!("taken-over-{is_drill}"), None).await?;
+    }
+    Ok(())
+}
+
 async fn alarms(admin: &mut Administrator) -> Result<()> {
     raise_nospace(admin.cluster.node("master-0")?).await?;
     let write = line("kubectl -n default create configmap written");
@@ -351,6 +392,7 @@ async fn tutorial(admin: &mut Administrator) -> Result<()> {
     // As `make demo` leaves it.
     let demo = ["kubectl config set-context --current --namespace=lifeboat", "kubectl create namespace shop"];
     admin.enter([line(demo[0]), line(demo[1]), line("kubectl -n shop create configmap orders")].concat()).await?;
+    see(&admin.enter(commands(README, "look")).await?, &["LAST SUCCESS", "Succeeded", "VERIFIED", "Content"])?;
     let shown = admin.enter(commands(TUTORIAL, "look")).await?;
     let is_ready_member = |row: &&str| row.starts_with("etcdmember") && rows_with(row, &["True"]) == 1;
     ensure!(shown.lines().filter(is_ready_member).count() == 3 && rows_with(&shown, &["orders"]) == 1, "{shown}");
@@ -436,6 +478,9 @@ async fn the_pages_for_a_cluster_with_lifeboat_do_what_they_say() -> Result<()> 
     results.follow("compare-members", compare_members(&mut admin)).await;
     results.follow("restore-by-hand", stock_tools(&mut admin)).await;
     results.follow("encrypt", encrypt(&mut admin)).await;
+    results.follow("all-masters-lost", disaster_kit(&mut admin)).await;
+    results.follow("one-object", who_may_open(&mut admin)).await;
+    results.follow("take-over", take_over(&mut admin)).await;
     results.follow("one-member", one_member(&mut admin)).await;
     results.follow("alarms", alarms(&mut admin)).await;
     results.follow("tutorial", tutorial(&mut admin)).await;

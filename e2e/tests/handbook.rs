@@ -46,9 +46,6 @@ fn every_fault_is_shown_by_a_test_that_exists() {
     }
 }
 
-/// Pages whose blocks are not all marked.
-const UNCHECKED: [&str; 3] = ["one-object.md", "all-masters-lost.md", "take-over.md"];
-
 fn files_in(directory: PathBuf) -> impl Iterator<Item = PathBuf> {
     std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).filter(|path| path.is_file())
 }
@@ -60,9 +57,10 @@ fn every_block_of_commands_is_typed_by_a_test_or_says_why_not() {
     let tests: Vec<String> = files_in(workspace.join("e2e/tests")).map(|path| read(&path)).collect();
     // Tests have it type the step that stops a control plane.
     let shared = read(&workspace.join("e2e/src/pages.rs"));
-    let pages = files_in(workspace.join("docs/how-to")).chain([workspace.join("docs/tutorial.md")]);
+    let pages = files_in(workspace.join("docs/how-to"))
+        .chain(["docs/tutorial.md", "README.md"].map(|page| workspace.join(page)));
     let (mut typed, mut wrong) = (0, vec![]);
-    for page in pages.filter(|page| !UNCHECKED.iter().any(|name| page.ends_with(name))) {
+    for page in pages {
         let name = page.strip_prefix(workspace).unwrap().display().to_string();
         let readers: Vec<&String> = tests.iter().filter(|test| test.contains(&format!("{name}\")"))).collect();
         let is_typed = |mark: &str| {

@@ -166,7 +166,7 @@ mod tests {
         let link = place.data_dir.join("link");
         std::os::unix::fs::symlink(place.wal_dir.as_deref().unwrap(), &link).unwrap();
         assert!(with(&link).unwrap_err().is_refusal());
-        assert!(with(&place.member().join("wal")).unwrap_err().to_string().contains("within"));
+        assert!(with(&place.member().join("wal")).unwrap_err().to_string().contains("is inside"));
     }
 
     #[test]
