@@ -243,14 +243,16 @@ fn look_at_existing(
         plan.steps.push(adoption_step(identity, vec![format!("gets its owner {} back", names.join(", "))]));
     }
     if would_lose_data(object, living) {
-        let words = "its reclaim policy stays Retain: no claim has it, so that of the backup would destroy its data";
+        let words = "its reclaim policy stays Retain: that of the backup could destroy its data";
         plan.notes.push((identity.clone(), words.to_owned()));
     }
     let body = replacement(object, living);
     let differs = comparable(&body, false) != comparable(living, false);
     if differs && input.options.replaces {
         let (identity, action) = (identity.clone(), RecoveryAction::Replace);
-        plan.steps.push(RecoveryStep { identity, action, body, notes: Vec::new() });
+        let rest = "it will still differ in fields that cannot be replaced: to get those back, delete it first";
+        let notes = differs_for_good(object, &body).then(|| rest.to_owned()).into_iter().collect();
+        plan.steps.push(RecoveryStep { identity, action, body, notes });
     } else if differs_for_good(object, &body) {
         plan.excluded.push((identity.clone(), ExclusionReason::Immutable));
     } else {
@@ -289,7 +291,8 @@ fn look_at_volume(
             plan.notes.extend((creation.is_some() || is_waiting).then(|| (claim.clone(), words)));
             return;
         }
-        "was set to be deleted with it"
+        "was set to be deleted with it (not checked: if somebody has saved it, do this with the right to list \
+         persistentvolumes instead)"
     } else {
         match decide_volume(claim, living, input.living.get(&volume), created.contains(&volume)) {
             VolumeFate::Bound => return,

@@ -268,6 +268,9 @@ fn a_job_that_cannot_be_made_as_it_was_does_not_count_as_unchanged() {
     let plan = plan_of(&[&job("old")], &[&job("new")], |input| input.options.replaces = true);
     assert!(plan.steps.is_empty() && plan.existing.is_empty(), "{plan:?}");
     assert_eq!(plan.excluded[0].1, ExclusionReason::Immutable);
+    let suspended = with(job("old"), &["spec", "suspend"], json!(true));
+    let plan = plan_of(&[&suspended], &[&job("new")], |input| input.options.replaces = true);
+    assert!(plan.steps[0].notes[0].contains("will still differ"), "{plan:?}");
 }
 
 #[test]
@@ -277,8 +280,9 @@ fn a_volume_that_somebody_saved_is_not_deleted_by_its_old_policy() {
         let today = with(volume("Retain"), &["status", "phase"], json!(phase));
         plan_of(&[&volume("Delete")], &[&today], |input| input.options.replaces = true)
     };
-    assert!(plan("Released").steps.is_empty() && plan("Released").notes[0].1.contains("stays Retain"));
-    assert_eq!(text_at(&plan("Bound").steps[0].body, RECLAIM_POLICY), "Delete");
+    for phase in ["Released", "Bound"] {
+        assert!(plan(phase).steps.is_empty() && plan(phase).notes[0].1.contains("stays Retain"), "{phase}");
+    }
 }
 
 #[test]

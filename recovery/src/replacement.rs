@@ -67,12 +67,12 @@ pub fn replacement(object: &Value, living: &Value) -> Value {
     body
 }
 
-/// Whether a volume is there only because somebody set `Retain`: the policy of the backup would delete it at once.
+/// Whether somebody has set `Retain` on a volume since. Also a bound one may be saved by that: its claim may be about
+/// to go.
 pub fn would_lose_data(object: &Value, living: &Value) -> bool {
     ObjectIdentity::of(object).kind.is("", "PersistentVolume")
         && text_at(living, RECLAIM_POLICY) == "Retain"
         && text_at(object, RECLAIM_POLICY) != "Retain"
-        && text_at(living, &["status", "phase"]) != "Bound"
 }
 
 /// Whether a Job or pod is another than that of the backup even after its replacement.

@@ -1,7 +1,7 @@
 //! The snapshot format of etcd, checked while it streams: SHA-256 trailer, bbolt pages, contentHash, facts.
 //!
-//! Pure: bytes in, [`CheckedSnapshot`] or a [`SnapshotError`] out. No path, no runtime, no trust in any byte: offsets and counts
-//! are bounded before they are used, and memory does not grow with what a file claims.
+//! Pure: bytes in, [`CheckedSnapshot`] or a [`SnapshotError`] out. No path, no runtime, no trust in any byte:
+//! offsets and counts are bounded before they are used, and memory does not grow with what a file claims.
 #![warn(missing_docs)]
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 

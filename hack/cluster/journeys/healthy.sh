@@ -10,5 +10,5 @@ PAUSE=2 eventually 90 "Argo CD to call everything healthy" all_healthy
 backups --timeout 60s > /dev/null || fail "kstatus does not call location and schedule current"
 
 refused "EtcdBackupSchedule" backups --timeout 15s --set "schedules.$schedule.template.spec.locationRef.name=nowhere"
-[ "$(healths etcdbs | cut -f 2)" != Healthy ] || fail "a schedule without its location is healthy"
+[[ $(healths etcdbs) =~ (Degraded|Progressing)$ ]] || fail "a schedule without its location is healthy"
 backups --timeout 60s --set "schedules.$schedule.template.spec.locationRef.name=store" > /dev/null || fail "it is not current again"

@@ -50,15 +50,15 @@ pub struct FoundArchive {
 }
 
 impl FoundArchive {
-    /// Why nobody can restore from it, as far as a listing tells.
+    /// Why nobody can restore from it, as far as a listing tells. Scripts compare these words: `trouble` in JSON.
     pub fn defect(&self) -> Option<&'static str> {
         let Manifest { data, archive, .. } = &self.manifest.manifest;
         match self.listed.size_of(data) {
             None => Some("its data is gone"),
             Some(size) if i64::try_from(size) != Ok(archive.size_bytes) => {
-                Some("the size of its data differs from what was written")
+                Some("its data has another size than was written")
             }
-            Some(_) if self.listed.is_expired => Some("its deletion was started and is not finished"),
+            Some(_) if self.listed.is_expired => Some("it was given up, and its deletion is not finished"),
             Some(_) => None,
         }
     }

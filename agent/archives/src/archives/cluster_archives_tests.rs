@@ -67,7 +67,7 @@ async fn one_manifest_that_cannot_be_used_hides_no_other() {
     // Said once, however often they are read.
     assert_eq!(bed.shelf.left_out().len(), 2);
     assert!(listed.iter().all(|found| found.defect() == Some("its data is gone")));
-    for (size, trouble) in [(2, Some("the size of its data differs from what was written")), (1, None)] {
+    for (size, trouble) in [(2, Some("its data has another size than was written")), (1, None)] {
         let key = ObjectKey::parse(format!("me/backups/{}/{DATA}", id(2))).unwrap();
         bed.store.put(&key, Bytes::from(vec![0; size]), PutMode::Overwrite).await.unwrap();
         assert_eq!(bed.shelf.archives().await.unwrap()[1].defect(), trouble);

@@ -84,12 +84,12 @@ fn an_archive_that_nobody_can_restore_from_lets_no_other_go() {
     let mut lost = archive(3, Some("a"));
     lost.doubt = Some("its data is gone");
     let mut short = archive(2, Some("a"));
-    short.doubt = Some("the size of its data differs from what was written");
+    short.doubt = Some("its data has another size than was written");
     assert_eq!(
         judged(vec![lost, short, archive(1, Some("a"))], None),
         [
             "a-20261103060000 Keep not counted: its data is gone",
-            "a-20261102060000 Keep not counted: the size of its data differs from what was written",
+            "a-20261102060000 Keep not counted: its data has another size than was written",
             "a-20261101060000 Keep last 1 of 1",
         ]
     );
@@ -133,7 +133,7 @@ async fn what_was_altered_or_given_up_is_not_counted() {
         [
             "a-20261101060000 Expire kept by no rule (last 1)",
             "a-20261102060000 Keep last 1 of 1",
-            "a-20261103060000 Keep not counted: its deletion was started and is not finished",
+            "a-20261103060000 Keep not counted: it was given up, and its deletion is not finished",
             "a-20261104060000 Keep not counted: its manifest was altered",
             "a-20261105060000 Keep not counted: its manifest belongs to another cluster",
         ]

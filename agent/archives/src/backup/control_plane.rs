@@ -175,9 +175,10 @@ fn check_external_keys(keys: &[String]) -> KeyCheck {
         return Ok(None);
     }
     let words = format!(
-        "the cluster has an external CA: the master has no {}, so no backup can hold that key. The other files are in \
-         the backup. `lifeboat rebuild` works only if you bring the key, with --pki DIR. If that is as you want it, \
-         silence the alert LifeboatNotRebuildable for reason=NotSupported",
+        "the backup holds the other files, but not {}. If that is a link on the master, add the directory of its \
+         target to agent.host.directories in the chart's values. If the cluster has an external CA, `lifeboat \
+         rebuild` works only if you bring the key, with --pki DIR; if that is as you want it, silence the alert \
+         LifeboatNotRebuildable for reason=NotSupported",
         keys.join(" or ")
     );
     Err(TaskError::new(Reason::NotSupported, words))
@@ -263,7 +264,7 @@ mod tests {
         let mut found = collected(&[("/pki/ca.crt", 1)], &["/pki/ca.key", "/pki/etcd/ca.crt", "/pki/etcd/ca.key"]);
         let shortfall = check_external_keys(&take_external_keys(&mut found, Path::new("/pki"))).unwrap_err();
         assert_eq!(shortfall.reason(), Reason::NotSupported);
-        assert!(shortfall.message.contains("no /pki/ca.key,") && shortfall.message.contains("--pki"), "{shortfall:?}");
+        assert!(shortfall.message.contains("not /pki/ca.key.") && shortfall.message.contains("--pki"), "{shortfall:?}");
         assert_eq!(found.missing, ["/pki/etcd/ca.crt", "/pki/etcd/ca.key"]);
     }
 }

@@ -29,8 +29,8 @@ use crate::{LARGEST_SKEW, LocationView, after, horizon};
 const LATEST_PROBE: SignedDuration = SignedDuration::from_hours(1);
 /// For so long after a restore its source stays: whether it was the right one shows in use.
 const SOURCE_KEPT: SignedDuration = SignedDuration::from_hours(7 * 24);
-/// Reason beside the others where the store refuses to delete.
-const HELD: &str = "locked by the store against deletion; tried again once a day";
+/// Reason beside the others where the store refuses to delete. It is read back from statuses: the words must stay.
+const HELD: &str = "held by the store against deletion; tried again once a day";
 /// Archives that are let go at once; the next follow as these are gone.
 const MOST_GOING: usize = 16;
 /// Backups written at once; the next look follows soon.

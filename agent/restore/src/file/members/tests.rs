@@ -66,7 +66,10 @@ fn voters_are_those_of_conf_state_whatever_their_entries_say() {
 #[test]
 fn who_is_listed_and_has_no_vote_is_asked_about() {
     let gone = database(&[listed(99, "zz-gone", C), listed(1, "m0", A)], Some(&[1]));
-    is_refused(chosen(&gone, Some(&gone), &[], &[]), &["zz-gone", "without a vote", "with --member m0=https://a:2380"]);
+    is_refused(
+        chosen(&gone, Some(&gone), &[], &[]),
+        &["zz-gone", "without a vote", "member name: --member m0=https://a:2380"],
+    );
     for answer in [chosen(&gone, None, &[member("m0", A)], &[]), chosen(&gone, None, &[], &["zz-gone"])] {
         assert_eq!(answer.unwrap(), "m0=https://a:2380");
     }
@@ -92,7 +95,10 @@ fn what_this_masters_etcd_knew_last_is_held_against_the_file() {
     is_refused(chosen(&two, Some(&three), &[member("m0", A), member("m1", B)], &[]), &["m2 would be left out"]);
     is_refused(chosen(&three, Some(&two), &[], &[]), &["knew other members last"]);
     assert_eq!(chosen(&three, Some(&two), &[], &["m2"]), chosen(&two, None, &[], &[]));
-    is_refused(chosen(&two, Some(&moved), &[], &[]), &["with --member m0=https://a:2380 --member m1=https://c:2380"]);
+    is_refused(
+        chosen(&two, Some(&moved), &[], &[]),
+        &["member name: --member m0=https://a:2380 --member m1=https://c:2380"],
+    );
     // Restored since: other ids, the same members. And an etcd without data tells nothing.
     let again = database(&[listed(7, "m1", B), listed(8, "m0", A)], Some(&[7, 8]));
     assert_eq!(chosen(&two, Some(&again), &[], &[]), chosen(&two, None, &[], &[]));
