@@ -102,8 +102,8 @@ proptest! {
             prop_assert_eq!(decide(&world.observe(&restore.setting, 0, &ledger, &marks, false)), live);
 
             // Time is in it too: as old as the node that died, and as late.
-            let late = |entry: &JournalEntry| JournalEntry { elapsed_millis: 7001 * entry.sequence, ..entry.clone() };
-            let timed: Vec<JournalEntry> = entries.iter().map(late).collect();
+            let aged = |entry: &JournalEntry| JournalEntry { elapsed_millis: 7001 * entry.sequence, ..entry.clone() };
+            let timed: Vec<JournalEntry> = entries.iter().map(aged).collect();
             let lived = timed.iter().fold(JournalSummary::default(), |ledger, entry| {
                 ledger.with(&entry.record, Duration::from_millis(entry.elapsed_millis))
             });
