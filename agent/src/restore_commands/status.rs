@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 use std::io::Write;
 
+use lifeboat_master::data_volume::new_data::find_old_data;
 use lifeboat_master::host::guard_directory::GuardDirectory;
 use lifeboat_master::node::NodeArguments;
 use lifeboat_restore::host_restores::HostRestoreError;
@@ -62,6 +63,11 @@ pub async fn run(arguments: RestoreStatusArguments, out: &mut (dyn Write + Send)
         }
         if let Some(after_start) = after_start {
             let _ = writeln!(words, "  etcd:    {after_start}");
+        }
+        if outcome.is_some() {
+            for path in find_old_data(&site.place.directory(restore_id.as_str())) {
+                let _ = writeln!(words, "  kept:    {} (`lifeboat restore cleanup` removes it)", path.display());
+            }
         }
         match (outcome.is_none(), owes, is_running) {
             (true, _, false) => words.push_str(
