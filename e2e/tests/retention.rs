@@ -364,7 +364,7 @@ async fn archives_in_a_directory_go_the_same_way() -> Result<()> {
     cluster.wait_for("etcdb", &first, MINUTE, |b| message(b).contains("remove the pin first")).await?;
     annotate(&cluster, &first, "pin=").await?;
     // What was refused does not come true when the pin goes.
-    cluster.wait_for("etcdb", &first, MINUTE, |b| message(b).contains("set it again")).await?;
+    cluster.wait_for("etcdb", &first, MINUTE, |b| message(b).contains("was pinned when")).await?;
     let unpinned = cluster.get("etcdb", &first).await?.context("it is gone")?;
     ensure!(!is_condition(&unpinned, "Pinned", "True"));
     annotate(&cluster, &first, "delete-archive-").await?;
