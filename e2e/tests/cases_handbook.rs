@@ -365,6 +365,8 @@ async fn take_over(admin: &mut Administrator) -> Result<()> {
         let rebuild =
             is_drill.then(|| json!({"apiServer": "192.0.2.1:6443", "revision": 1, "replacedHosts": replaced}));
         owner["payload"]["takenOver"] = json!({"by": other, "time": "2026-11-24T06:00:00Z", "rebuild": rebuild});
+        // A new file: the store keeps the checksum of the old one in its attributes.
+        fs::remove_file(&file)?;
         fs::write(&file, owner.to_string())?;
         admin.cluster.relist("offsite").await?;
         admin.cluster.wait_for("etcdbl", "offsite", LIMIT, |one| is_condition(one, "Writable", "False")).await?;

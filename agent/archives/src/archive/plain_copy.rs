@@ -57,7 +57,8 @@ pub fn check_room_beside_spool(path: &Path, bytes: u64) -> Result<(), String> {
         return Ok(());
     }
     Err(format!(
-        "the file system of {} has {} MiB free, and needs {} MiB to leave enough for backups: make room",
+        "the file system of {} has {} MiB free, and needs {} MiB, because {RESERVE_PERCENT} % of it are kept free for \
+         etcd and backups: make room",
         path.display(),
         space.available >> 20,
         needed >> 20,
