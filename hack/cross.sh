@@ -23,6 +23,8 @@ case $target in
     [ "$command" = check ] || { echo "cross: programs for $target are built there; here there is only 'check'" >&2; exit 2; }
     # Nothing is linked, so the C of dependencies needs no compiler and no SDK.
     export "CC_${target//-/_}=true" "AR_${target//-/_}=true"
+    # The standard library for Windows is not even checked without dlltool.
+    [[ $target != *-windows-* ]] || hack/install-deps.sh binutils-mingw-w64-x86-64
     ;;
   *) echo "cross: $target is not among those that Lifeboat is made for" >&2; exit 2 ;;
 esac
