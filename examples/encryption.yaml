@@ -25,9 +25,9 @@ spec:
     credentialsSecretRef:
       name: vault
   encryption:
-    # The keys of age's own manual. Put yours here; any one of them opens an archive.
+    # Put your public keys here; any one of them opens an archive. Until then no backup is made.
     recipients:
-      - age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p
+      - <public key>
 ---
 apiVersion: etcd.lifeboat.dev/v1alpha1
 kind: EtcdBackupSchedule

@@ -133,6 +133,8 @@ Lose something, and bring it back:
   kubectl lifeboat restore watch back            # the API is away for some seconds
   kubectl -n shop get configmaps
 
+To take back one namespace and nothing else: docs/how-to/one-object.md
+
 End it with: make demo-down
 TEXT
 }

@@ -222,6 +222,7 @@ async fn odd_text_stays_text(cluster: &TestCluster, admin: &PluginUser<'_>, kube
         ensure!(!steers && !all.contains("\nforged"), "{line}: {all:?}");
     }
     admin.lifeboat(&format!("diff -n shop --opened {kubeconfig}"), 0, &["Nothing differs"]).await?;
+    admin.lifeboat(&format!("diff -n shpo --opened {kubeconfig}"), 1, &["no namespace shpo"]).await?;
     admin.kubectl(&["-n", "shop", "get", "cm/odd", "-o", "jsonpath={.data.a}"]).await?.ended(0, &[ODD_TEXT]).map(drop)
 }
 

@@ -95,6 +95,12 @@ impl TwoClusters {
                 "there is no {missing}, neither in the backup nor later: check its name and namespace"
             )));
         }
+        let is_nowhere = found.wanted.is_empty() && selector.is_none() && found.living.unread.is_empty();
+        if let Some(namespace) = self.namespace.as_ref().filter(|_| is_nowhere) {
+            return Err(CommandFailure::NotFound(format!(
+                "there is no namespace {namespace}, neither in the backup nor later: check its name"
+            )));
+        }
         let is_searched = |kind: &&ObjectKind| {
             let is_namespaced = self.living.served(kind).is_some_and(|served| served.is_namespaced);
             self.named.is_empty() && (self.namespace.is_none() || is_namespaced)

@@ -8,7 +8,9 @@ use anyhow::Result;
 use clap::Parser;
 use lifeboat_e2e::cluster::{ClusterSetup, TestCluster, is_condition};
 use lifeboat_e2e::manifests::schedule;
+use lifeboat_e2e::plugin_user::register_agents;
 use lifeboat_e2e::requests::restore;
+use lifeboat_testbed::TestbedOptions;
 use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -36,10 +38,14 @@ async fn main() -> Result<()> {
         dir: Some(dir.join("testbed")),
         namespace: "lifeboat".into(),
         restores: true,
+        // Any master may be asked to open a backup, and does so with its own API server's program.
+        bed: TestbedOptions { api_servers: 3, ..TestbedOptions::default() },
         ..ClusterSetup::named("demo")
     };
-    println!("starting three masters, an API server and an S3 server");
+    println!("starting three masters and an S3 server");
     let mut cluster = TestCluster::start(setup).await?;
+    // No kubelets run here, and the plugin reaches an agent through its pod.
+    let _kubelets = register_agents(&cluster).await?;
     println!("operator and agents are at work");
     let kubeconfig = dir.join("kubeconfig");
     std::fs::copy(cluster.bed.kubeconfig(), &kubeconfig)?;

@@ -24,8 +24,8 @@ pub(super) fn examine(observed: &ObservedInstallation) -> Vec<HealthCheck> {
     checks.extend(details.and_then(|details| without_agent(details, members)));
     if members.is_empty() {
         let cure = format!(
-            "kubectl -n {0} get daemonsets,pods -o wide; no pods at all: kubectl -n {0} describe daemonset, and \
-             kubectl label namespace {0} pod-security.kubernetes.io/enforce=privileged",
+            "if {0} is not Lifeboat's own namespace, leave out -n. Else kubectl lifeboat doctor, or kubectl -n {0} \
+             describe daemonset, says why agents do not run",
             observed.namespace
         );
         checks.push(HealthCheck::not_well(CheckArea::Agents, "no agent has ever reported from a master", cure));
