@@ -12,7 +12,7 @@ use serde::Serialize;
 use crate::apply::{ReconcileError, WritePrecondition};
 use crate::controller::{Controller, ControllerContext, Requeue, now};
 use crate::kind::{ChangedObject, ResourceKind};
-use crate::observe::{observe_member, recreation};
+use crate::observe::{observe_member, restore_to_recreate};
 use crate::stores::{ObjectCaches, WatchedObject};
 
 /// The operator's part of a member's status; all the rest is its agent's.
@@ -56,7 +56,7 @@ impl Controller for MemberController {
         let wanted = MemberStatusPatch { observed_generation: Some(observed_generation), conditions };
         // The agent may have written its next heartbeat meanwhile; the judgement then follows with the next look.
         let written = context.writer.apply_status(member, &current, &wanted, WritePrecondition::None).await?;
-        if let Some(recreation) = recreation(member, &context.stores) {
+        if let Some(recreation) = restore_to_recreate(member, &context.stores) {
             apply_recreation(context, member, &recreation).await?;
         }
         Ok(Requeue::after_write(written, Requeue::After(requeue_after)))

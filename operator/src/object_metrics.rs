@@ -12,7 +12,7 @@ use lifeboat_crds::{
 };
 
 use crate::kind::ResourceKind;
-use crate::stores::{ObjectCaches, readable};
+use crate::stores::{ObjectCaches, readable_objects};
 
 /// Reads one number of a location.
 type LocationValue = fn(&EtcdBackupLocationStatus) -> Option<f64>;
@@ -116,7 +116,7 @@ fn schedule_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
             |schedule, _| schedule.metadata.creation_timestamp.as_ref().map(seconds),
         ),
     ];
-    let schedules = readable(&stores.schedules);
+    let schedules = readable_objects(&stores.schedules);
     let unseen = EtcdBackupScheduleStatus::default();
     table
         .into_iter()
@@ -131,7 +131,7 @@ fn schedule_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
 }
 
 fn rebuildable_rows(stores: &ObjectCaches) -> LabelledValues {
-    let schedules = readable(&stores.schedules);
+    let schedules = readable_objects(&stores.schedules);
     let rows = schedules.iter().filter_map(|guarded| guarded.0.as_ref().ok()).filter_map(|schedule| {
         let conditions = &schedule.status.as_ref()?.conditions;
         let reason = find(conditions, ConditionType::Rebuildable)?.reason.clone();
@@ -157,7 +157,7 @@ fn phase(backup: &EtcdBackup) -> &'static str {
 }
 
 fn backup_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
-    let backups = readable(&stores.backups);
+    let backups = readable_objects(&stores.backups);
     let mut counts: BTreeMap<(String, &'static str), u32> = BTreeMap::new();
     let mut unusable: BTreeMap<(String, String), u32> = BTreeMap::new();
     let mut pinned: BTreeMap<String, u32> = BTreeMap::new();
@@ -283,7 +283,7 @@ fn location_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
             |status| status.catalog.as_ref().and_then(|catalog| catalog.full_pass_time.as_ref()).map(seconds),
         ),
     ];
-    let locations = readable(&stores.locations);
+    let locations = readable_objects(&stores.locations);
     let shown = table.into_iter().map(|(name, help, value)| {
         let rows = locations
             .iter()
@@ -304,7 +304,7 @@ fn truth(conditions: &[Condition], type_: ConditionType) -> Option<f64> {
 }
 
 fn member_rows(stores: &ObjectCaches) -> LabelledValues {
-    let members = readable(&stores.members);
+    let members = readable_objects(&stores.members);
     let shown = members.iter().filter_map(|guarded| guarded.0.as_ref().ok()).map(|member| {
         let is_ready = member.status.as_ref().is_some_and(|status| is_true(&status.conditions, ConditionType::Ready));
         (vec![("node", member.name_any())], f64::from(u8::from(is_ready)))
@@ -313,7 +313,7 @@ fn member_rows(stores: &ObjectCaches) -> LabelledValues {
 }
 
 fn certificate_rows(stores: &ObjectCaches) -> LabelledValues {
-    let members = readable(&stores.members);
+    let members = readable_objects(&stores.members);
     let shown = members.iter().filter_map(|guarded| guarded.0.as_ref().ok()).filter_map(|member| {
         let end = member.status.as_ref()?.facts.certificates.as_ref()?.not_after.as_ref().map(seconds)?;
         Some((vec![("node", member.name_any())], end))
@@ -324,7 +324,7 @@ fn certificate_rows(stores: &ObjectCaches) -> LabelledValues {
 /// Every phase has a row, so that one which ends is seen to end.
 fn restore_rows(stores: &ObjectCaches) -> LabelledValues {
     let mut counts = BTreeMap::from(["Planned", "Running", "Complete", "Failed"].map(|phase| (phase, 0_u32)));
-    for restore in readable(&stores.restores).iter().filter_map(|guarded| guarded.0.as_ref().ok()) {
+    for restore in readable_objects(&stores.restores).iter().filter_map(|guarded| guarded.0.as_ref().ok()) {
         *counts.entry(restore_phase(restore)).or_default() += 1;
     }
     counts.into_iter().map(|(phase, count)| (vec![("phase", phase.to_owned())], f64::from(count))).collect()
@@ -349,12 +349,12 @@ fn malformed_rows(stores: &ObjectCaches) -> LabelledValues {
         (vec![("kind", kind.to_string())], f64::from(bad))
     };
     vec![
-        row(ResourceKind::Location, stores.locations.len(), readable(&stores.locations).len()),
-        row(ResourceKind::Schedule, stores.schedules.len(), readable(&stores.schedules).len()),
-        row(ResourceKind::Backup, stores.backups.len(), readable(&stores.backups).len()),
-        row(ResourceKind::Restore, stores.restores.len(), readable(&stores.restores).len()),
-        row(ResourceKind::Recovery, stores.recoveries.len(), readable(&stores.recoveries).len()),
-        row(ResourceKind::Member, stores.members.len(), readable(&stores.members).len()),
+        row(ResourceKind::Location, stores.locations.len(), readable_objects(&stores.locations).len()),
+        row(ResourceKind::Schedule, stores.schedules.len(), readable_objects(&stores.schedules).len()),
+        row(ResourceKind::Backup, stores.backups.len(), readable_objects(&stores.backups).len()),
+        row(ResourceKind::Restore, stores.restores.len(), readable_objects(&stores.restores).len()),
+        row(ResourceKind::Recovery, stores.recoveries.len(), readable_objects(&stores.recoveries).len()),
+        row(ResourceKind::Member, stores.members.len(), readable_objects(&stores.members).len()),
     ]
 }
 

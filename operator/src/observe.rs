@@ -24,7 +24,7 @@ use lifeboat_decisions::{LocationView, TrackedAgent};
 use crate::assignments::{NodeUsage, RecentAssignments};
 use crate::kind::WatchedResource;
 use crate::liveness::LivenessTracker;
-use crate::stores::{ObjectCaches, WatchedObject, find_object, readable};
+use crate::stores::{ObjectCaches, WatchedObject, find_object, readable_objects};
 
 /// Every backup in the cache that has to do with a schedule, for [`observe_schedule`]: its own, and those whose names
 /// its runs could want.
@@ -76,7 +76,7 @@ pub fn observe_schedule<'o>(
 
 /// When an agent last wrote, by its own clock.
 fn last_heard(stores: &ObjectCaches) -> Option<Timestamp> {
-    let members = readable(&stores.members);
+    let members = readable_objects(&stores.members);
     let members = members.iter().filter_map(|guarded| guarded.0.as_ref().ok());
     members.filter_map(|member| Some(member.status.as_ref()?.facts.heartbeat_time.as_ref()?.0)).max()
 }
@@ -103,7 +103,7 @@ pub fn observe_retention<'a>(
 
 /// Archives that a restore plans with, by location and backupId.
 fn planned(stores: &ObjectCaches) -> BTreeMap<(String, String), String> {
-    let restores = readable(&stores.restores);
+    let restores = readable_objects(&stores.restores);
     let restores = restores.iter().filter_map(|guarded| guarded.0.as_ref().ok());
     let pins = restores.filter_map(|restore| {
         let backup = pinned_backup(restore)?;
@@ -131,9 +131,9 @@ pub fn observe_restore<'o>(
     liveness: &LivenessTracker,
     now: Instant,
 ) -> ObservedRestore<'o> {
-    let locations = readable(&stores.locations);
+    let locations = readable_objects(&stores.locations);
     let locations = locations.iter().filter_map(|guarded| guarded.0.as_ref().ok());
-    let others = readable(&stores.restores);
+    let others = readable_objects(&stores.restores);
     let others = others.iter().filter_map(|guarded| guarded.0.as_ref().ok());
     ObservedRestore {
         restore: restore.clone(),
@@ -164,15 +164,15 @@ pub fn observe_recovery(
 }
 
 /// What is to be made again because of what a member tells.
-pub fn recreation(member: &EtcdMember, stores: &ObjectCaches) -> Option<RestoreRecreation> {
-    let all = readable(&stores.members);
+pub fn restore_to_recreate(member: &EtcdMember, stores: &ObjectCaches) -> Option<RestoreRecreation> {
+    let all = readable_objects(&stores.members);
     let all = all.iter().filter_map(|guarded| guarded.0.as_ref().ok());
     decide_recreation(member, all)
 }
 
 /// The last restore of each master.
 fn restores(stores: &ObjectCaches) -> Vec<LastRestore> {
-    let members = readable(&stores.members);
+    let members = readable_objects(&stores.members);
     let members = members.iter().filter_map(|guarded| guarded.0.as_ref().ok());
     members.filter_map(|member| member.status.as_ref()?.facts.last_restore.clone()).collect()
 }
@@ -260,7 +260,7 @@ pub fn observe_member(
     liveness: &LivenessTracker,
     now: Instant,
 ) -> ObservedMember {
-    let all = readable(&stores.members);
+    let all = readable_objects(&stores.members);
     let agreements = all
         .iter()
         .filter_map(|guarded| guarded.0.as_ref().ok())
@@ -287,7 +287,7 @@ fn sighting(backup: &EtcdBackup, stores: &ObjectCaches) -> ArchiveObservation {
 }
 
 fn seen_members(stores: &ObjectCaches, liveness: &LivenessTracker, now: Instant) -> Vec<TrackedAgent> {
-    let members = readable(&stores.members);
+    let members = readable_objects(&stores.members);
     let seen = members
         .iter()
         .filter_map(|guarded| guarded.0.as_ref().ok())
@@ -302,7 +302,7 @@ fn unchanged_for<K: WatchedResource>(object: &K, liveness: &LivenessTracker, now
 /// Runs of the same schedule that serve later slots. One that failed is no reason to give up one that may succeed.
 fn later_runs(backup: &EtcdBackup, stores: &ObjectCaches) -> Vec<(Timestamp, String)> {
     let (Some(schedule), Some(own)) = (schedule_of(backup), backup.slot()) else { return Vec::new() };
-    let all = readable(&stores.backups);
+    let all = readable_objects(&stores.backups);
     let siblings = all
         .iter()
         .filter_map(|guarded| guarded.0.as_ref().ok())

@@ -17,7 +17,7 @@ use crate::kind::{ChangedObject, ResourceKind};
 use crate::kubelet_pods::{apply_pods, fetch_worker};
 use crate::node_leases::fetch_node_leases;
 use crate::observe::{backups_for_restore, observe_restore};
-use crate::stores::{ObjectCaches, WatchedObject, readable};
+use crate::stores::{ObjectCaches, WatchedObject, readable_objects};
 
 /// The controller of EtcdRestores.
 pub struct RestoreController;
@@ -77,7 +77,7 @@ impl Controller for RestoreController {
 }
 
 fn named(stores: &ObjectCaches, is_meant: impl Fn(&EtcdRestore) -> bool) -> Vec<String> {
-    let restores = readable(&stores.restores);
+    let restores = readable_objects(&stores.restores);
     let restores = restores.iter().filter_map(|guarded| guarded.0.as_ref().ok());
     restores.filter(|restore| is_meant(restore)).map(ResourceExt::name_any).collect()
 }

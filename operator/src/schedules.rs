@@ -15,7 +15,7 @@ use crate::controller::{Controller, ControllerContext, Requeue, now};
 use crate::kind::{ChangedObject, ResourceKind};
 use crate::leadership::LeadershipGate;
 use crate::observe::{backups_for_schedule, observe_retention, observe_schedule};
-use crate::stores::{ObjectCaches, WatchedObject, readable};
+use crate::stores::{ObjectCaches, WatchedObject, readable_objects};
 
 /// Until archives are judged again after some were: those that there was no room for follow.
 const SOON: Duration = Duration::from_secs(10);
@@ -79,7 +79,7 @@ impl Controller for ScheduleController {
 /// Says on every schedule that no operator can lead: nobody else would, and people look there.
 pub async fn tell_leaderless(client: &Client, stores: &ObjectCaches, words: &str) {
     let writer = ObjectWriter::new(client.clone(), &stores.namespace, LeadershipGate::for_leaderless_reports());
-    for schedule in readable(&stores.schedules).iter().filter_map(|guarded| guarded.0.as_ref().ok()) {
+    for schedule in readable_objects(&stores.schedules).iter().filter_map(|guarded| guarded.0.as_ref().ok()) {
         let current = own_status(schedule);
         let status = show_leaderless(schedule, words, now());
         if let Err(error) = writer.apply_status(schedule, &current, &status, WritePrecondition::Version).await {
@@ -127,13 +127,13 @@ async fn mark_archives(
 
 /// Schedules that write to a location, and those with archives there from before.
 fn schedules_on(location: &str, stores: &ObjectCaches) -> Vec<String> {
-    let schedules = readable(&stores.schedules);
+    let schedules = readable_objects(&stores.schedules);
     let writing = schedules
         .iter()
         .filter_map(|guarded| guarded.0.as_ref().ok())
         .filter(|schedule| schedule.spec.template.spec.location_ref.name == location)
         .map(ResourceExt::name_any);
-    let backups = readable(&stores.backups);
+    let backups = readable_objects(&stores.backups);
     let there = backups
         .iter()
         .filter_map(|guarded| guarded.0.as_ref().ok())

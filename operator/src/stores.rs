@@ -151,7 +151,7 @@ impl ObjectCaches {
             ChangeNotice::One(_) => {}
             // By the watch of backups alone, which is one task: nothing older can come after.
             ChangeNotice::Everything(ResourceKind::Backup) => {
-                let backups = readable(&self.backups);
+                let backups = readable_objects(&self.backups);
                 self.index.rebuild(backups.iter().filter_map(|guarded| guarded.0.as_ref().ok()));
             }
             ChangeNotice::Everything(_) => {}
@@ -181,7 +181,7 @@ where
 }
 
 /// Every object that can be read, without copying any.
-pub fn readable<K>(store: &Store<WatchedObject<K>>) -> Vec<Arc<WatchedObject<K>>>
+pub fn readable_objects<K>(store: &Store<WatchedObject<K>>) -> Vec<Arc<WatchedObject<K>>>
 where
     K: Resource<DynamicType = ()> + Clone + 'static,
 {
@@ -389,7 +389,7 @@ mod tests {
         let kept = find_object(&stores.backups, "lifeboat", "good").unwrap();
         assert!(stores.has_backup("bad"), "its name is taken");
         assert!(find_object(&stores.backups, "lifeboat", "bad").is_none());
-        assert_eq!(readable(&stores.backups).len(), 1);
+        assert_eq!(readable_objects(&stores.backups).len(), 1);
         assert_eq!(kept.metadata.managed_fields.unwrap_or_default(), vec![]);
         assert_eq!(kept.metadata.annotations.unwrap().into_keys().collect::<Vec<_>>(), ["kept"]);
         watch.abort();

@@ -316,13 +316,13 @@ pub fn jitter(key: &str, span: SignedDuration) -> SignedDuration {
 }
 
 /// The next moments after `time`.
-pub fn upcoming(schedule: &CronSchedule, time: Timestamp, count: usize) -> Vec<Timestamp> {
+pub fn upcoming_runs(schedule: &CronSchedule, time: Timestamp, count: usize) -> Vec<Timestamp> {
     std::iter::successors(schedule.next_after(time), |last| schedule.next_after(*last)).take(count).collect()
 }
 
 /// How many moments lie strictly between two others, counted to a hundred.
 pub fn count_between(schedule: &CronSchedule, start: Timestamp, end: Timestamp) -> usize {
-    upcoming(schedule, start, 100).into_iter().filter(|moment| *moment < end).count()
+    upcoming_runs(schedule, start, 100).into_iter().filter(|moment| *moment < end).count()
 }
 
 /// Greatest age that the last success of a schedule should have: 1.25 × interval + 900 s.

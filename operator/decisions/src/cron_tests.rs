@@ -188,7 +188,7 @@ fn daylight_saving_moves_a_run_out_of_the_gap_and_runs_it_once_in_the_fold() {
     ] {
         let schedule = cron(expression, zone);
         let runs: Vec<String> =
-            upcoming(&schedule, time(start), 3).into_iter().map(|run| schedule.local(run)).collect();
+            upcoming_runs(&schedule, time(start), 3).into_iter().map(|run| schedule.local(run)).collect();
         assert_eq!(runs, expected, "{expression} in {zone}");
     }
 }

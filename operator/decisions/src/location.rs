@@ -72,7 +72,7 @@ pub fn decide_location(observed: &ObservedLocation, now: Timestamp) -> LocationD
     } = observed;
     let generation = location.metadata.generation.unwrap_or(0);
     let before = location.status.clone().unwrap_or_default();
-    if let Some(words) = unsupported(&location.spec) {
+    if let Some(words) = why_unsupported(&location.spec) {
         return refuse(location, before, &words, now);
     }
     let spec_changed = !is_observed(before.observed_generation, generation);
@@ -134,7 +134,7 @@ pub fn decide_location(observed: &ObservedLocation, now: Timestamp) -> LocationD
 /// A field of the spec that this version accepts but cannot serve, in words.
 ///
 /// Writing archives otherwise than the spec asks for would be worse than refusing.
-pub fn unsupported(spec: &EtcdBackupLocationSpec) -> Option<String> {
+pub fn why_unsupported(spec: &EtcdBackupLocationSpec) -> Option<String> {
     let EtcdBackupLocationSpec { s3, azure: _, gcs: _, directory: _, access_mode: _, encryption: _ } = spec;
     let s3 = s3.as_ref();
     let names =

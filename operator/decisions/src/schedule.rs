@@ -24,7 +24,7 @@ use lifeboat_crds::{
 use crate::conditions::{
     ConditionDraft, ReadyState, condition_since, end_of_grace, human_duration, is_true, merge_conditions, unready_since,
 };
-use crate::cron::{self, CronSchedule, CronScheduleError, upcoming};
+use crate::cron::{self, CronSchedule, CronScheduleError, upcoming_runs};
 use crate::event::EventDraft;
 use crate::retention::NewestRun;
 use crate::{LocationView, TrackedAgent, after, horizon, until};
@@ -199,7 +199,7 @@ fn describe(
     // What passed before the schedule was there, or while it was suspended, does not run: nor may it be promised.
     let created = schedule.metadata.creation_timestamp.as_ref().map(|time| time.0);
     let begins = [created, resumed_at(schedule, now)].into_iter().flatten().fold(after(now, -jitter), Timestamp::max);
-    let slots = upcoming(cron, begins, 3);
+    let slots = upcoming_runs(cron, begins, 3);
     let runs: Vec<Timestamp> = slots.into_iter().map(|slot| after(slot, jitter)).collect();
     status.description = Some(words_of(cron));
     status.interval_seconds = Some(interval.as_secs());

@@ -117,7 +117,7 @@ impl StaticPod {
     }
 
     pub fn mounted(&self, container: &PodContainer, path: &Path) -> Result<MappedPath, UnmappedPathError> {
-        let path = &cleaned(&container.working_dir.as_deref().unwrap_or(Path::new("")).join(path));
+        let path = &normalized_path(&container.working_dir.as_deref().unwrap_or(Path::new("")).join(path));
         if !path.is_absolute() {
             return Err(UnmappedPathError::NotAbsolute(path.to_owned()));
         }
@@ -146,7 +146,7 @@ impl StaticPod {
 }
 
 /// A path with every `..` taken out together with the name before it.
-pub fn cleaned(path: &Path) -> PathBuf {
+pub fn normalized_path(path: &Path) -> PathBuf {
     path.components().fold(PathBuf::new(), |mut cleaned, part| {
         match part {
             Component::ParentDir if cleaned.file_name().is_some() => {

@@ -15,7 +15,7 @@ use crate::host::certificate::read_names;
 use crate::host::files::HostRoot;
 use crate::host::kubelet;
 use crate::host::servers::PROGRAMS;
-use crate::host::static_pod::{PodContainer, PodVolumeSource, StaticPod, cleaned, parse_static_pod};
+use crate::host::static_pod::{PodContainer, PodVolumeSource, StaticPod, normalized_path, parse_static_pod};
 
 /// Settings have some KiB; a larger file is data or a program.
 const LARGEST_FILE: u64 = 256 << 10;
@@ -100,7 +100,7 @@ pub fn collect_files(master: &KubeadmMaster, root: &HostRoot) -> CollectedFiles 
     if let Some(authority) =
         settings["authentication"]["x509"]["clientCAFile"].as_str().filter(|path| path.starts_with('/'))
     {
-        collector.take(&cleaned(Path::new(authority)), true);
+        collector.take(&normalized_path(Path::new(authority)), true);
     }
     if let Ok(names) = read_names(&root.resolve(&master.pki.join("apiserver.crt"))) {
         let lines: String = names.all().map(|name| name + "\n").collect();
@@ -172,7 +172,7 @@ impl<'c> FileCollector<'c> {
         for volume in pod.volumes.values() {
             match volume {
                 PodVolumeSource::Host(path) if names_all && !self.root.resolve(path).is_file() => {}
-                PodVolumeSource::Host(path) => self.take_mounted(&cleaned(path)),
+                PodVolumeSource::Host(path) => self.take_mounted(&normalized_path(path)),
                 PodVolumeSource::Other => {}
             }
         }

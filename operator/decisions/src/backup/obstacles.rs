@@ -8,7 +8,7 @@ use lifeboat_crds::{ConditionType, EtcdBackupLocation, EtcdBackupStatus, Reason,
 
 use crate::backup::ObservedBackup;
 use crate::conditions::{ReadyState, end_of_grace, is_observed, is_true, unready_since};
-use crate::location::{refuses_archives, unsupported};
+use crate::location::{refuses_archives, why_unsupported};
 use crate::{GRACE, LocationView, after};
 
 /// Longest wait for the next probe of a location that is Stalled: it comes within a minute.
@@ -50,7 +50,7 @@ pub(super) fn obstacle_of(
 }
 
 fn obstacle_at(location: &EtcdBackupLocation, name: &str, first_seen: Timestamp, now: Timestamp) -> BackupObstacle {
-    if let Some(words) = unsupported(&location.spec) {
+    if let Some(words) = why_unsupported(&location.spec) {
         return BackupObstacle::Final(TaskError::new(Reason::NotSupported, format!("location {name}: {words}")));
     }
     if let Some(words) = refuses_archives(&location.spec, name) {

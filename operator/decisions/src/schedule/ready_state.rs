@@ -11,7 +11,7 @@ use lifeboat_crds::{ConditionType, EtcdBackup, EtcdBackupLocation, EtcdBackupSch
 use crate::LocationView;
 use crate::conditions::{ReadyReason, ReadyState, is_true};
 use crate::cron::CronScheduleError;
-use crate::location::{refuses_archives, unsupported};
+use crate::location::{refuses_archives, why_unsupported};
 use crate::retention::{describe_policy, is_from_earlier_schedule};
 
 /// How the schedule stands.
@@ -57,7 +57,7 @@ pub(super) fn spool_words(schedule: &EtcdBackupSchedule) -> Option<String> {
 }
 
 fn judge_location(location: &EtcdBackupLocation, name: &str, policy: &Retention) -> ReadyState {
-    if let Some(words) = unsupported(&location.spec) {
+    if let Some(words) = why_unsupported(&location.spec) {
         return ReadyState::failed(Reason::NotSupported, format!("location {name}: {words}"));
     }
     if let Some(words) = refuses_archives(&location.spec, name) {
@@ -101,7 +101,7 @@ pub(super) fn may_run(schedule: &EtcdBackupSchedule, location: &LocationView) ->
         LocationView::Missing => false,
         LocationView::Seen(location) => {
             wrong_rate(template).is_none()
-                && unsupported(&location.spec).is_none()
+                && why_unsupported(&location.spec).is_none()
                 && refuses_archives(&location.spec, name).is_none()
                 && !is_of_others(location)
         }
