@@ -15,13 +15,14 @@ mod join;
 mod local_cluster;
 mod preflight;
 mod run;
+mod run_member;
 mod start;
 mod status;
 
 use std::io::Write;
 
+use lifeboat_restore::host_restores::launch::ExecutorKind;
 use lifeboat_restore::host_restores::{HostRestoreError, administrator};
-use lifeboat_restore::member;
 use tokio_util::sync::CancellationToken;
 
 #[cfg(test)]
@@ -56,10 +57,10 @@ pub enum RestoreCommand {
     Launch(run::RestoreRunArguments),
     /// Carry out a re-initialisation that was started on this master: its member leaves the cluster and joins again.
     #[command(hide = true)]
-    RunMember(member::RunMemberArguments),
+    RunMember(run::RestoreRunArguments),
     /// Start the executor of a re-initialisation.
     #[command(hide = true)]
-    LaunchMember(member::RunMemberArguments),
+    LaunchMember(run::RestoreRunArguments),
     /// Show whether this master reaches locations; agents ask from their containers.
     #[command(hide = true)]
     Preflight(preflight::PreflightArguments),
@@ -80,9 +81,9 @@ pub async fn run_restore_command(
         RestoreCommand::Cleanup(arguments) => cleanup::run(arguments, out).await,
         RestoreCommand::Guard(command) => guard::run(command, out, cancel).await,
         RestoreCommand::Preflight(arguments) => preflight::run(arguments, out).await,
-        RestoreCommand::Launch(arguments) => run::launch_here(arguments).await,
+        RestoreCommand::Launch(arguments) => run::launch_here(arguments, ExecutorKind::Restore).await,
         RestoreCommand::Run(arguments) => run::run(arguments, cancel).await,
-        RestoreCommand::LaunchMember(arguments) => member::launch_here(arguments).await,
-        RestoreCommand::RunMember(arguments) => member::run(arguments, cancel).await,
+        RestoreCommand::LaunchMember(arguments) => run::launch_here(arguments, ExecutorKind::Member).await,
+        RestoreCommand::RunMember(arguments) => run_member::run(arguments, cancel).await,
     }
 }

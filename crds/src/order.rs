@@ -143,6 +143,14 @@ etcd_id! {
 /// Revisions by which a restore goes beyond the highest that was ever seen, so that no watcher meets a number again.
 pub const BUMP: i64 = 1_000_000_000;
 
+/// Bytes that new data takes beside its database: etcd allocates two segments of its WAL in advance.
+pub const WAL_ROOM: u64 = 2 * 64 * 1024 * 1024;
+
+/// Bytes that a master needs for a snapshot of this size and the data made of it. Plans and masters count alike.
+pub const fn room_needed(size: u64) -> u64 {
+    size.saturating_mul(2).saturating_add(WAL_ROOM)
+}
+
 /// What every member agreed to.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]

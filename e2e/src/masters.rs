@@ -31,6 +31,15 @@ const COMMAND: Duration = Duration::from_secs(180);
 /// Within which a cluster serves again after its members were started.
 const SERVES: Duration = Duration::from_secs(90);
 
+/// The directories of the re-initialisations of a master's member.
+pub fn member_runs(node: &TestbedNode) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(node.path(VOLUME).join("lifeboat")).into_iter().flatten().flatten();
+    entries
+        .filter(|entry| entry.file_name().to_string_lossy().starts_with("member-"))
+        .map(|entry| entry.path())
+        .collect()
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BuildKind {
     /// What ships.

@@ -7,7 +7,7 @@ use std::os::unix::fs::MetadataExt;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use lifeboat_e2e::masters::{BuildKind, TestMasters, VOLUME, empty_volume, line_or};
+use lifeboat_e2e::masters::{BuildKind, TestMasters, VOLUME, empty_volume, line_or, member_runs};
 use lifeboat_testbed::{EtcdLine, TestbedNode};
 use serde_json::{Value, json};
 
@@ -23,9 +23,11 @@ async fn see_back(masters: &TestMasters, node: &TestbedNode, cluster: u64, old: 
     ensure!(result["message"].as_str().unwrap().contains(&format!("{member:016x}")), "{result:#}");
     let names = masters.files(node)?;
     ensure!(!names.contains(&"command".to_owned()), "{names:?}");
-    for run in std::fs::read_dir(node.path(VOLUME).join("lifeboat/member"))?.flatten() {
-        let left = ["old", "before.db"].map(|name| run.path().join(name)).into_iter().find(|path| path.exists());
-        ensure!(left.is_none() && run.path().join("end.json").exists(), "left behind: {left:?}");
+    let runs = member_runs(node);
+    ensure!(!runs.is_empty(), "no directory of a run");
+    for run in runs {
+        let left = ["old", "before.db"].map(|name| run.join(name)).into_iter().find(|path| path.exists());
+        ensure!(left.is_none() && run.join("end.json").exists(), "left behind: {left:?}");
     }
     Ok(())
 }

@@ -201,6 +201,11 @@ async fn see_restored(masters: &TestMasters, before: EtcdStatusAnswer) -> Result
         let order = std::fs::read(old.with_file_name("order"))?;
         schema::check("files", "lifeboat/restore-ID/order", &serde_json::from_slice(&order)?)?;
         ensure!(old.join("member/snap/db").exists(), "{} is gone", old.display());
+        let id = result["oldData"].as_str().and_then(|path| path.split('/').nth(1)).context("no id")?;
+        let listed = masters.run_program(node, LIFEBOAT, &["restore", "status"]).await?.done()?.out;
+        ensure!(listed.contains(&format!("{id}/old (`lifeboat restore cleanup --restore {id}`")), "{listed}");
+        masters.run_program(node, LIFEBOAT, &["restore", "cleanup", "--restore", id]).await?.done()?;
+        ensure!(!old.exists() && old.with_file_name("order").exists(), "{} is not cleaned up", old.display());
         let names = masters.files(node)?;
         ensure!(!names.iter().any(|name| name.starts_with("restore.db")), "{names:?}");
     }

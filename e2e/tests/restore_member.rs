@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use lifeboat_e2e::cluster::{ClusterSetup, TestCluster, condition, is_condition};
-use lifeboat_e2e::masters::{LIFEBOAT, VOLUME, equip, line_or};
+use lifeboat_e2e::masters::{LIFEBOAT, VOLUME, equip, line_or, member_runs};
 use lifeboat_e2e::stock_tools::run;
 use lifeboat_e2e::wait::eventually;
 use lifeboat_testbed::{EtcdLine, TestbedNode, TestbedOptions};
@@ -84,13 +84,12 @@ fn lists_all(cluster: &TestCluster, node: &TestbedNode) -> Result<()> {
 
 /// Kills the executor of the run of a master as soon as its journal says so.
 async fn kill_executor_at(node: &TestbedNode, record: &str) -> Result<()> {
-    let runs = node.path(VOLUME).join("lifeboat/member");
     let begun = Instant::now();
     loop {
         ensure!(begun.elapsed() < MINUTE, "no executor to be killed at {record}");
-        for run_dir in std::fs::read_dir(&runs).into_iter().flatten().flatten() {
-            let journal = std::fs::read_to_string(run_dir.path().join("journal")).unwrap_or_default();
-            let id = run_dir.file_name().to_string_lossy().into_owned();
+        for run_dir in member_runs(node) {
+            let journal = std::fs::read_to_string(run_dir.join("journal")).unwrap_or_default();
+            let id = run_dir.file_name().unwrap_or_default().to_string_lossy().replace("member-", "");
             if !journal.contains(record) {
                 continue;
             }
@@ -145,9 +144,8 @@ async fn a_damaged_member_comes_back(cluster: &TestCluster) -> Result<()> {
     ensure!(untouched() == pids, "the others were restarted");
     see_equal(cluster).await?;
     lists_all(cluster, damaged)?;
-    let left = damaged.path(VOLUME).join("lifeboat/member");
-    let old = std::fs::read_dir(left)?.flatten().filter(|run| run.path().join("old").exists()).count();
-    ensure!(old == 0, "the old data is still there");
+    let runs = member_runs(damaged);
+    ensure!(!runs.is_empty() && runs.iter().all(|run| !run.join("old").exists()), "old data is left in {runs:?}");
     cluster.bed.api_ready(MINUTE).await
 }
 
@@ -212,10 +210,9 @@ async fn under_the_supervisor_it_is_told_and_called_off_too(cluster: &TestCluste
     approve(cluster, "supervised").await?;
     let journal = async |record: &str| {
         eventually(&format!("the record {record}"), MINUTE, async || {
-            let runs = std::fs::read_dir(third.path(VOLUME).join("lifeboat/member"))?.flatten();
             let stands =
                 |path: &PathBuf| std::fs::read_to_string(path.join("journal")).is_ok_and(|text| text.contains(record));
-            anyhow::Ok(runs.map(|run| run.path()).find(|path| !path.join("end.json").exists() && stands(path)))
+            anyhow::Ok(member_runs(third).into_iter().find(|path| !path.join("end.json").exists() && stands(path)))
         })
         .await
     };

@@ -31,6 +31,19 @@ refused() {
   grep -qF -- "$words" <<< "$said" || fail "refused in other words than \"$words\": $said"
 }
 
+# run_parts BEFORE PART…: each of these functions after the command BEFORE, timed; ends with the totals.
+run_parts() {
+  local part part_began
+  for part in "${@:2}"; do
+    echo "== $part"
+    part_began=$SECONDS
+    "$1"
+    "$part"
+    echo "== $part: ok, $((SECONDS - part_began)) s"
+  done
+  echo "$(($# - 1)) passed, 0 failed"
+}
+
 # backup NAME: orders one by hand.
 backup() {
   k create --filename - > /dev/null <<YAML

@@ -220,11 +220,5 @@ rotated_ca() {
 
 chosen=("$@")
 [ $# -gt 0 ] || chosen=(set_up refusals old_names new_names old_masters_return released_program from_a_file rotated_ca)
-for part in "${chosen[@]}"; do
-  echo "== $part"
-  part_began=$SECONDS
-  "$part"
-  echo "== $part: ok, $((SECONDS - part_began)) s"
-done
-echo "${#chosen[@]} passed, 0 failed"
+run_parts true "${chosen[@]}"
 [ $# -gt 0 ] || "$here/../cluster.sh" down

@@ -54,6 +54,12 @@ ask() { # ask NAME [MORE]: for a restore of the backup of that name; MORE: what 
 YAML
   eventually 120 "a plan" is_true "$1" PlanReady
 }
+ask_for_member() { # ask_for_member NAME MACHINE: for the re-initialisation of its member. Ends with a plan
+  k create --filename - > /dev/null <<YAML
+{"apiVersion": "etcd.lifeboat.dev/v1alpha1", "kind": "EtcdRestore", "metadata": {"name": "$1"}, "spec": {"member": {"nodeName": "$2"}}}
+YAML
+  PAUSE=1 eventually 120 "a plan" is_true "$1" PlanReady
+}
 approve() {
   touch "$cluster/approved"
   k patch "etcdr/$1" --type merge --patch "{\"spec\": {\"approval\": \"$(status "etcdr/$1" .plan.approvalCode)\"}}" > /dev/null

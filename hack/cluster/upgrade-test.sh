@@ -87,14 +87,27 @@ while_a_restore_runs() {
   sees_past
 }
 
+# The release's executor has put the member's data aside and stands still. Today's takes its place, in its directory.
+while_a_member_rejoins() {
+  local runs=$disks/master-1/etcd/lifeboat/member
+  name=$(unique member)
+  sees master-1 master-0
+  ask_for_member "$name" master-1
+  approve "$name"
+  is_aside() { compgen -G "$runs/*/old/member"; }
+  PAUSE=0.05 eventually 120 "the release to put the old data aside" is_aside
+  within master-1 systemctl kill --signal=STOP lifeboat-member
+  within master-1 systemctl restart kubelet
+  upgrade
+  is_aside > /dev/null || fail "the release has ended the run by itself"
+  within master-1 systemctl kill --signal=KILL lifeboat-member
+  ended "$name" 240 Restored
+  sees master-1 master-1
+  all_ready
+  ! is_aside > /dev/null || fail "the old data stays"
+}
+
 chosen=("$@")
-[ $# -gt 0 ] || chosen=(while_a_schedule_runs while_a_restore_runs)
-for part in "${chosen[@]}"; do
-  echo "== $part"
-  part_began=$SECONDS
-  install_release
-  "$part"
-  echo "== $part: ok, $((SECONDS - part_began)) s"
-done
-echo "${#chosen[@]} passed, 0 failed"
+[ $# -gt 0 ] || chosen=(while_a_schedule_runs while_a_restore_runs while_a_member_rejoins)
+run_parts install_release "${chosen[@]}"
 "$here/../cluster.sh" down

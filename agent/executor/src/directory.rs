@@ -3,23 +3,25 @@
 //! It lies in the data volume, so that a volume attached to another machine brings along what was promised. Sealing
 //! makes it whole under a name that counts for nothing, and renames: there is no half-sealed restore.
 
-use std::fs::{DirBuilder, File};
-use std::io;
-use std::os::unix::fs::DirBuilderExt;
+use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use lifeboat_crds::NodeName;
 use lifeboat_crds::document::DocumentError;
-use lifeboat_crds::journal::{JOURNAL_FORMAT, JournalEntry, JournalError, JournalRecord, encode};
+use lifeboat_crds::journal::JournalRecord;
 use lifeboat_crds::mac::{MacError, RestoreKey};
 use lifeboat_crds::order::{Order, OrderDigest, ReceivedOrder, RestoreId};
 use lifeboat_crds::signing::KnownKeys;
-use lifeboat_protocol::OrderTerms;
+use lifeboat_master::data_volume::directories::{read_names, rename_durably};
+use lifeboat_master::data_volume::error::DataVolumeError;
+use lifeboat_master::data_volume::journal::{begin_journal, read_journal};
+use lifeboat_master::data_volume::layout::{PRIVATE, journal_in};
+use lifeboat_master::host::crashsafe::{self, FileWriteError};
 use lifeboat_protocol::order_terms::OrderTermsError;
+use lifeboat_protocol::{JournalSummary, OrderTerms};
+use rustix::fs::RenameFlags;
 use zeroize::Zeroizing;
-
-use crate::journal::{sync_directory, write_synced};
 
 /// Name of a directory in the making.
 const SEALING: &str = ".sealing-";
@@ -29,13 +31,10 @@ const DRAFT: &str = ".draft-";
 /// Why a restore could not be sealed, or what was sealed not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreDirectoryError {
-    #[error("{path} cannot be {step}: {source}", path = .path.display())]
-    Disk {
-        /// What was being done.
-        step: &'static str,
-        path: PathBuf,
-        source: io::Error,
-    },
+    #[error(transparent)]
+    Volume(#[from] DataVolumeError),
+    #[error(transparent)]
+    Write(#[from] FileWriteError),
     /// It is there already: a restore runs once.
     #[error("{path} is there already: this restore has run on this master before", path = .0.display())]
     Exists(PathBuf),
@@ -51,15 +50,6 @@ pub enum RestoreDirectoryError {
     /// The node takes no part.
     #[error(transparent)]
     OrderTerms(#[from] OrderTermsError),
-    /// An entry cannot be written.
-    #[error(transparent)]
-    Journal(#[from] JournalError),
-}
-
-impl RestoreDirectoryError {
-    fn disk<'a>(step: &'static str, path: &'a Path) -> impl FnOnce(io::Error) -> Self + 'a {
-        move |source| Self::Disk { step, path: path.to_owned(), source }
-    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -88,12 +78,12 @@ impl RestoreDirectory {
     }
 
     pub fn journal(&self) -> PathBuf {
-        self.root.join("journal")
+        journal_in(&self.root)
     }
 
-    /// What the one executor of this restore holds.
-    pub fn lock(&self) -> PathBuf {
-        self.root.join("executor.lock")
+    /// What its journal says; nothing where there is none, or none that can be understood.
+    pub fn summary(&self) -> Result<Option<JournalSummary>, DataVolumeError> {
+        Ok(read_journal(&self.journal())?.and_then(Result::ok).map(|journal| JournalSummary::from(&journal)))
     }
 
     /// Reads what was sealed here for `node`. Whoever sealed it proved its author; the digest in the journal binds it.
@@ -116,7 +106,7 @@ impl RestoreDirectory {
 
     fn read_order(&self) -> Result<(ReceivedOrder, RestoreKey, Bytes), RestoreDirectoryError> {
         let path = self.order();
-        let bytes = std::fs::read(&path).map_err(RestoreDirectoryError::disk("read", &path))?;
+        let bytes = std::fs::read(&path).map_err(DataVolumeError::disk("read", &path))?;
         let bad = |source| RestoreDirectoryError::BadOrder { path: path.clone(), source };
         let received = ReceivedOrder::read(&bytes, &KnownKeys::default()).map_err(bad)?;
         let key = read_key(&self.key())?;
@@ -142,8 +132,19 @@ pub struct SealedOrder {
     pub terms: OrderTerms,
 }
 
+impl SealedOrder {
+    /// Words of the protocol, with the members by name instead of by seat.
+    pub fn name_members(&self, words: impl std::fmt::Display) -> String {
+        // From the last: `#1` begins `#10`.
+        let members = self.order.members.iter().enumerate().rev();
+        members.fold(words.to_string(), |words, (seat, member)| {
+            words.replace(&format!("#{seat}"), member.node_name.as_str())
+        })
+    }
+}
+
 fn read_key(path: &Path) -> Result<RestoreKey, RestoreDirectoryError> {
-    let text = std::fs::read_to_string(path).map_err(RestoreDirectoryError::disk("read", path))?;
+    let text = std::fs::read_to_string(path).map_err(DataVolumeError::disk("read", path))?;
     let text = Zeroizing::new(text);
     let mut bytes = Zeroizing::new([0; 32]);
     hex::decode_to_slice(text.trim(), bytes.as_mut_slice())
@@ -152,22 +153,9 @@ fn read_key(path: &Path) -> Result<RestoreKey, RestoreDirectoryError> {
 }
 
 /// Restores that this node has a directory of, oldest name first.
-pub fn find_restores(lifeboat: &Path) -> Result<Vec<(RestoreId, RestoreDirectory)>, RestoreDirectoryError> {
-    let entries = match std::fs::read_dir(lifeboat) {
-        Ok(entries) => entries,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        Err(error) => return Err(RestoreDirectoryError::disk("read", lifeboat)(error)),
-    };
-    let mut found = Vec::new();
-    for entry in entries {
-        let name = entry.map_err(RestoreDirectoryError::disk("read", lifeboat))?.file_name();
-        if let Some(id) = name.to_str().and_then(|name| name.parse::<RestoreId>().ok()) {
-            let directory = RestoreDirectory::of(lifeboat, &id);
-            found.push((id, directory));
-        }
-    }
-    found.sort_by(|one, other| one.0.cmp(&other.0));
-    Ok(found)
+pub fn find_restores(lifeboat: &Path) -> Result<Vec<(RestoreId, RestoreDirectory)>, DataVolumeError> {
+    let ids = read_names(lifeboat)?.into_iter().filter_map(|name| name.parse::<RestoreId>().ok());
+    Ok(ids.map(|id| (id.clone(), RestoreDirectory::of(lifeboat, &id))).collect())
 }
 
 /// This host's turn to seal, until it is dropped: an agent that follows the object, one that ordered it and a command
@@ -176,10 +164,9 @@ pub fn find_restores(lifeboat: &Path) -> Result<Vec<(RestoreId, RestoreDirectory
 pub(crate) fn lock_for_sealing(lifeboat: &Path) -> Result<File, RestoreDirectoryError> {
     // etcd's data directory: nothing else locks it. Made as it would be where the order is sealed.
     let above = lifeboat.parent().unwrap_or(lifeboat);
-    let made = DirBuilder::new().recursive(true).mode(0o700).create(above);
-    made.map_err(RestoreDirectoryError::disk("made", above))?;
-    let turn = File::open(above).map_err(RestoreDirectoryError::disk("opened", above))?;
-    turn.lock().map_err(RestoreDirectoryError::disk("locked", above))?;
+    crashsafe::make_directory(above, 0o700)?;
+    let turn = File::open(above).map_err(DataVolumeError::disk("opened", above))?;
+    turn.lock().map_err(DataVolumeError::disk("locked", above))?;
     Ok(turn)
 }
 
@@ -201,33 +188,23 @@ pub fn seal_order(
         return Err(RestoreDirectoryError::Exists(directory.root));
     }
     let sealed = JournalRecord::Sealed { restore_id: id.clone(), order_digest: digest.clone() };
-    let mut first = Vec::new();
-    for (record, sequence) in
-        [Some(sealed), (!has_data).then_some(JournalRecord::NoOldData)].into_iter().flatten().zip(0..)
-    {
-        first.extend(encode(&JournalEntry { format: JOURNAL_FORMAT, sequence, elapsed_millis: 0, record })?);
-    }
-    let making = RestoreDirectory { root: lifeboat.join(format!("{SEALING}{id}")) };
-    make(&making, bytes, key, Some(&first))?;
+    let first: Vec<_> = std::iter::once(sealed).chain((!has_data).then_some(JournalRecord::NoOldData)).collect();
+    let making = make(lifeboat, id, bytes, key)?;
+    begin_journal(&making, &first)?;
     // Fails where the name was taken meanwhile: a directory that is not empty is not replaced.
-    std::fs::rename(&making.root, &directory.root)
-        .map_err(RestoreDirectoryError::disk("renamed into place", &making.root))?;
-    sync_above(lifeboat)?;
+    rename_durably(&making, &directory.root, RenameFlags::empty())?;
     // Its order is sealed: from here on it is the bucket's and the journal's.
-    remove(&lifeboat.join(format!("{DRAFT}{id}")))?;
+    crashsafe::remove_tree(&lifeboat.join(format!("{DRAFT}{id}")))?;
     Ok(directory)
 }
 
 /// Keeps an order and its key before anybody else can see the order.
 pub(crate) fn keep_draft(lifeboat: &Path, draft: &OrderDraft, bytes: &[u8]) -> Result<(), RestoreDirectoryError> {
     let id = &draft.order.restore_id;
-    let making = RestoreDirectory { root: lifeboat.join(format!("{SEALING}{id}")) };
-    let kept = lifeboat.join(format!("{DRAFT}{id}"));
-    make(&making, bytes, &draft.key, None)?;
+    let (making, kept) = (make(lifeboat, id, bytes, &draft.key)?, lifeboat.join(format!("{DRAFT}{id}")));
     // One of an earlier approval: never ordered, or it would lie in the bucket and be refused as such.
-    remove(&kept)?;
-    std::fs::rename(&making.root, &kept).map_err(RestoreDirectoryError::disk("renamed into place", &making.root))?;
-    sync_above(lifeboat)
+    crashsafe::remove_tree(&kept)?;
+    Ok(rename_durably(&making, &kept, RenameFlags::empty())?)
 }
 
 /// The draft of this restore, if one is kept.
@@ -243,37 +220,12 @@ pub(crate) fn read_draft(
     Ok(Some((OrderDraft { order: received.order, key }, bytes)))
 }
 
-fn make(
-    making: &RestoreDirectory,
-    order: &[u8],
-    key: &RestoreKey,
-    journal: Option<&[u8]>,
-) -> Result<(), RestoreDirectoryError> {
-    remove(&making.root)?;
-    let made = DirBuilder::new().recursive(true).mode(0o700).create(&making.root);
-    made.map_err(RestoreDirectoryError::disk("made", &making.root))?;
-    let hex = Zeroizing::new(hex::encode(key.as_bytes()));
-    let files = [(making.order(), order), (making.key(), hex.as_bytes())];
-    let journal = journal.map(|entry| (making.journal(), entry));
-    for (path, content) in files.into_iter().chain(journal) {
-        write_synced(&path, content).map_err(RestoreDirectoryError::disk("written", &path))?;
-    }
-    sync_directory(&making.root).map_err(RestoreDirectoryError::disk("synced", &making.root))
-}
-
-fn remove(path: &Path) -> Result<(), RestoreDirectoryError> {
-    match std::fs::remove_dir_all(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            Err(RestoreDirectoryError::disk("removed", path)(error))
-        }
-        Ok(()) | Err(_) => Ok(()),
-    }
-}
-
-/// The directory may be new itself.
-fn sync_above(lifeboat: &Path) -> Result<(), RestoreDirectoryError> {
-    for path in [Some(lifeboat), lifeboat.parent()].into_iter().flatten() {
-        sync_directory(path).map_err(RestoreDirectoryError::disk("synced", path))?;
-    }
-    Ok(())
+/// The directory of an order, under a name that counts for nothing.
+fn make(lifeboat: &Path, id: &RestoreId, order: &[u8], key: &RestoreKey) -> Result<PathBuf, FileWriteError> {
+    let making = RestoreDirectory { root: lifeboat.join(format!("{SEALING}{id}")) };
+    crashsafe::remove_tree(&making.root)?;
+    crashsafe::make_directory(&making.root, 0o700)?;
+    crashsafe::replace_file(&making.order(), order, PRIVATE)?;
+    crashsafe::replace_file(&making.key(), Zeroizing::new(hex::encode(key.as_bytes())).as_bytes(), PRIVATE)?;
+    Ok(making.root)
 }

@@ -2,22 +2,10 @@
 
 use async_trait::async_trait;
 use lifeboat_crds::journal::JournalRecord;
+use lifeboat_master::runtime::error::{EffectResult, HostControlError};
 use lifeboat_protocol::observed::{AdministratorRequests, HostState};
 use lifeboat_protocol::{Effect, JournalSummary};
 use tokio_util::sync::CancellationToken;
-
-/// Something that could not be seen or done on this master.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{words}")]
-pub struct HostControlError {
-    /// What, and what to do about it.
-    pub words: String,
-    /// Trying again cannot help.
-    pub is_permanent: bool,
-}
-
-/// How an effect ended.
-pub type EffectResult = Result<(), HostControlError>;
 
 /// One master.
 #[async_trait]

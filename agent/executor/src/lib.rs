@@ -1,5 +1,5 @@
-//! Carries a restore out on one master: the journal on its disk, the documents in the bucket, and the loop between
-//! them.
+//! Carries a restore of all masters out on one of them: the order on its disk, the documents in the bucket, and the
+//! loop between them.
 //!
 //! All deciding is `lifeboat-protocol`'s; this crate reads what a decision is made from, does the one thing that it
 //! asks for, and reads again. What is done to the host itself lies behind [`HostControl`]. Nothing here knows
@@ -10,7 +10,6 @@ mod coordination;
 mod directory;
 mod heartbeats;
 mod host_control;
-mod journal;
 mod orders;
 mod run;
 mod sealing;
@@ -19,8 +18,7 @@ mod starting;
 
 pub use coordination::{CoordinationError, CoordinationState, CoordinationStore};
 pub use directory::{OrderDraft, RestoreDirectory, RestoreDirectoryError, SealedOrder, find_restores};
-pub use host_control::{AdministratorChannel, EffectResult, ExecutorNotice, HostControl, HostControlError};
-pub use journal::{JournalFile, JournalFileError, outage_of, read_journal};
+pub use host_control::{AdministratorChannel, ExecutorNotice, HostControl};
 pub use orders::{OrderProof, PublishedOrder, PublishedOrders};
 pub use run::{ExecutorError, ExecutorExit, RestoreExecutor};
 pub use sealing::{

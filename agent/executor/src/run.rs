@@ -11,6 +11,10 @@ use lifeboat_crds::NodeName;
 use lifeboat_crds::journal::JournalRecord;
 use lifeboat_crds::mark::{CompletedStep, Outcome, Reason, RestoreVerdict};
 use lifeboat_crds::order::RestoreId;
+use lifeboat_master::data_volume::error::DataVolumeError;
+use lifeboat_master::data_volume::journal::{JournalFile, outage_of};
+use lifeboat_master::runtime::error::HostControlError;
+use lifeboat_master::waits::{LOOK_AGAIN, LOOK_OFTEN};
 use lifeboat_protocol::journal_summary::JournalSummaryError;
 use lifeboat_protocol::observed::{AdministratorRequests, FailedEffect, HostState, MemberMarks, StoreView};
 use lifeboat_protocol::{
@@ -23,19 +27,12 @@ use tokio_util::sync::CancellationToken;
 
 use crate::coordination::{CoordinationState, CoordinationStore};
 use crate::directory::{RestoreDirectory, RestoreDirectoryError, SealedOrder};
-use crate::host_control::{AdministratorChannel, ExecutorNotice, HostControl, HostControlError};
-use crate::journal::{JournalFile, JournalFileError, outage_of};
+use crate::host_control::{AdministratorChannel, ExecutorNotice, HostControl};
 
-/// How often is looked while nothing happens and everything still serves, or all is over.
-const LOOK: Duration = Duration::from_secs(1);
-/// And while the API is away, or is about to be.
-const LOOK_IN_OUTAGE: Duration = Duration::from_millis(100);
 /// How often a mark is renewed that tells that this node lives (docs/restore-protocol.md), as long as others stage.
 const RENEW: Duration = Duration::from_secs(10);
 /// And once all have staged: then everybody waits for nothing but signs of life.
 const RENEW_FOR_ALL: Duration = Duration::from_secs(1);
-/// Before something that failed is tried again.
-const AFTER_FAILURE: Duration = Duration::from_secs(1);
 /// What fails so often for the same reason, and for so long, does not pass by itself: a read-only file system, an
 /// owner's other file.
 const SAME_AGAIN: u32 = 5;
@@ -56,7 +53,7 @@ const OUTCOME_TRIES: u32 = 5;
 #[derive(Debug, thiserror::Error)]
 pub enum ExecutorError {
     #[error(transparent)]
-    Journal(#[from] JournalFileError),
+    Volume(#[from] DataVolumeError),
     #[error(transparent)]
     Directory(#[from] RestoreDirectoryError),
     /// The journal is of another restore.
@@ -71,17 +68,6 @@ pub enum ExecutorExit {
     Over(Outcome),
     /// It was asked to stop; another one goes on.
     Stopped,
-}
-
-/// Writes down that time passed. It answers no wish, and what failed before has failed still.
-fn keep_time(
-    journal: &mut JournalFile,
-    ledger: &mut JournalSummary,
-    elapsed: Duration,
-) -> Result<(), JournalFileError> {
-    journal.append(JournalRecord::Waited, elapsed)?;
-    *ledger = ledger.with(&JournalRecord::Waited, elapsed);
-    Ok(())
 }
 
 /// An effect that fails again and again.
@@ -121,15 +107,11 @@ fn without_figures(words: &str) -> String {
 /// The executor of one restore on one master.
 #[derive(Debug)]
 pub struct RestoreExecutor<M, H> {
-    machine: M,
-    humans: H,
+    master: M,
+    administrator: H,
     journal: JournalFile,
     sealed: SealedOrder,
-    board: CoordinationStore,
-    ledger: JournalSummary,
-    opened: Instant,
-    /// Time on this node before it was opened.
-    before: Duration,
+    coordination: CoordinationStore,
     failure: Option<FailedEffect>,
     /// What fails here again and again.
     repeated: Option<RepeatedFailure>,
@@ -161,22 +143,19 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
         id: &RestoreId,
         node: &NodeName,
         store: Arc<dyn ObjectStore>,
-        (machine, humans): (M, H),
+        (master, administrator): (M, H),
     ) -> Result<Self, ExecutorError> {
         let directory = RestoreDirectory::of(lifeboat, id);
-        let journal = JournalFile::open(&directory.journal(), &directory.lock())?;
+        let journal = JournalFile::open(directory.root())?;
         let sealed = directory.read(node)?;
-        let ledger = JournalSummary::replay(journal.entries(), &sealed.terms)?;
-        let board = CoordinationStore::of(store, &sealed, node);
+        JournalSummary::replay(journal.entries(), &sealed.terms)?;
+        let coordination = CoordinationStore::of(store, &sealed, node);
         Ok(Self {
-            machine,
-            humans,
+            master,
+            administrator,
             journal,
             sealed,
-            board,
-            ledger,
-            opened: Instant::now(),
-            before: ledger.elapsed,
+            coordination,
             failure: None,
             repeated: None,
             impossible: None,
@@ -195,7 +174,7 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
 
     /// Where this node is.
     pub fn phase(&self) -> ProtocolPhase {
-        self.ledger.phase()
+        self.journal.summary().phase()
     }
 
     /// Goes on until nothing is left to do.
@@ -204,36 +183,36 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
     /// The journal could not be written: what it says must be read anew.
     pub async fn run(mut self, stop: &CancellationToken) -> Result<ExecutorExit, ExecutorError> {
         while !stop.is_cancelled() {
-            let sight = self.read_board().await;
+            let published = self.read_coordination().await;
             let Some(host) = self.look().await else {
-                sleep(AFTER_FAILURE).await;
+                sleep(LOOK_AGAIN).await;
                 continue;
             };
             let lost_answers = self.ask_the_lost().await;
             self.read_wishes();
-            if is_time_due(&self.observed(&host, sight.as_ref(), lost_answers)) {
-                let elapsed = self.elapsed();
-                keep_time(&mut self.journal, &mut self.ledger, elapsed)?;
+            if is_time_due(&self.observed(&host, published.as_ref(), lost_answers)) {
+                // It answers no wish, and what failed before has failed still.
+                self.journal.append(JournalRecord::Waited)?;
             }
             // On the same sight: a store that hangs would make the time due again with every look.
-            let StepDecision { next, mark } = decide(&self.observed(&host, sight.as_ref(), lost_answers));
+            let StepDecision { next, mark } = decide(&self.observed(&host, published.as_ref(), lost_answers));
             let has_time = matches!(next, NextStep::Wait(_) | NextStep::Rest(_));
-            if let Some(claim) = mark.filter(|claim| self.is_due(claim, sight.as_ref()) && self.may_try(has_time))
+            if let Some(claim) = mark.filter(|claim| self.is_due(claim, published.as_ref()) && self.may_try(has_time))
                 && self.show(claim).await
             {
                 continue;
             }
             match next {
-                NextStep::Record(record) => self.record(record, sight.as_ref())?,
-                NextStep::Carry(effect) => self.carry(effect, &host, sight.is_some(), stop).await?,
+                NextStep::Record(record) => self.record(record, published.as_ref())?,
+                NextStep::Carry(effect) => self.carry(effect, &host, published.is_some(), stop).await?,
                 NextStep::Propose { verdict, reason } => self.propose(verdict, reason).await,
                 NextStep::Wait(wait) => {
                     (self.refused, self.silent_at) = (false, None);
-                    self.say(&self.words_of(&wait));
+                    self.say(&self.sealed.name_members(wait));
                     self.pause(wait, stop).await;
                 }
                 NextStep::Rest(outcome) => {
-                    self.publish_outcome(outcome, sight.as_ref()).await;
+                    self.publish_outcome(outcome, published.as_ref()).await;
                     return Ok(ExecutorExit::Over(outcome));
                 }
             }
@@ -244,41 +223,37 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
     fn observed<'a>(
         &'a self,
         host: &HostState,
-        sight: Option<&'a CoordinationState>,
+        published: Option<&'a CoordinationState>,
         lost_answers: bool,
     ) -> Observed<'a> {
         Observed {
             terms: &self.sealed.terms,
-            journal: &self.ledger,
+            journal: self.journal.summary(),
             host: *host,
-            store: sight.map_or(StoreView::Silent, |sight| StoreView::Answers(sight.reading())),
+            store: published.map_or(StoreView::Silent, |published| StoreView::Answers(published.reading())),
             lost_answers,
-            elapsed: self.elapsed(),
+            elapsed: self.journal.elapsed(),
             wishes: self.wished,
             failure: self.failure,
             refused: self.refused,
         }
     }
 
-    fn elapsed(&self) -> Duration {
-        self.before + self.opened.elapsed()
-    }
-
     /// Once it is settled which data runs, nothing that the store says keeps this node from starting it: one that has
     /// just been silent must not lengthen the outage by its silence before every step.
-    async fn read_board(&mut self) -> Option<CoordinationState> {
-        let is_settled = matches!(self.ledger.phase(), ProtocolPhase::Leaving | ProtocolPhase::Obeying(_));
+    async fn read_coordination(&mut self) -> Option<CoordinationState> {
+        let is_settled = matches!(self.phase(), ProtocolPhase::Leaving | ProtocolPhase::Obeying(_));
         if is_settled && self.silent_at.is_some_and(|at| at.elapsed() < TRY_AGAIN) {
             return None;
         }
-        match self.board.read().await {
-            Ok(sight) => {
+        match self.coordination.read().await {
+            Ok(published) => {
                 self.silent_at = None;
-                for words in sight.ignored.iter().filter(|words| !self.told.contains(words)) {
-                    self.humans.tell(ExecutorNotice::Ignored(words));
+                for words in published.ignored.iter().filter(|words| !self.told.contains(words)) {
+                    self.administrator.tell(ExecutorNotice::Ignored(words));
                 }
-                self.told.clone_from(&sight.ignored);
-                Some(sight)
+                self.told.clone_from(&published.ignored);
+                Some(published)
             }
             Err(error) => {
                 self.silent_at = Some(Instant::now());
@@ -289,7 +264,7 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
     }
 
     async fn look(&mut self) -> Option<HostState> {
-        match self.machine.look(&self.ledger).await {
+        match self.master.look(self.journal.summary()).await {
             Ok(host) => Some(host),
             Err(error) => {
                 self.trouble(error.to_string());
@@ -301,7 +276,7 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
     /// Asked while everything still serves, now and then, and once more before a decision is made: one that is off
     /// costs a second of outage with every question.
     async fn ask_the_lost(&mut self) -> bool {
-        let holds_for = match self.ledger.phase() {
+        let holds_for = match self.phase() {
             ProtocolPhase::InDoubt => Duration::ZERO,
             ProtocolPhase::Staging | ProtocolPhase::Gathering => ASK_THE_LOST,
             ProtocolPhase::Stopping
@@ -319,13 +294,13 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
         {
             return answered;
         }
-        let answers = self.machine.lost_answers().await;
+        let answers = self.master.lost_answers().await;
         self.lost_answered = Some((Instant::now(), answers));
         answers
     }
 
     fn read_wishes(&mut self) {
-        match self.humans.wishes() {
+        match self.administrator.wishes() {
             Ok(wishes) => self.wished = wishes,
             Err(error) => self.trouble(error.to_string()),
         }
@@ -334,12 +309,12 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
     /// A mark that is not there is due, and one that is there is renewed from time to time. Where the store has just
     /// refused one the next thing comes first: one that is read and takes no writes would keep this node from that for
     /// ever.
-    fn is_due(&self, claim: &CompletedStep, sight: Option<&CoordinationState>) -> bool {
+    fn is_due(&self, claim: &CompletedStep, published: Option<&CoordinationState>) -> bool {
         if self.refused {
             return false;
         }
         let seat = usize::from(self.sealed.terms.seat.0);
-        let marks = sight.map_or(&[][..], |sight| &sight.marks);
+        let marks = published.map_or(&[][..], |published| &published.marks);
         let is_staged = |marks: &MemberMarks| marks.staged.is_some();
         if *claim == CompletedStep::Staged && marks.get(seat).is_some_and(is_staged) {
             let every = if marks.iter().all(is_staged) { RENEW_FOR_ALL } else { RENEW };
@@ -356,11 +331,11 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
 
     /// Whether something was written that was not there before.
     async fn show(&mut self, claim: CompletedStep) -> bool {
-        let counter = self.board.next_counter();
+        let counter = self.coordination.next_counter();
         let mut tries = 0;
         loop {
             tries += 1;
-            match self.board.show(claim, counter, self.words_beside(&claim)).await {
+            match self.coordination.show(claim, counter, self.words_beside(&claim)).await {
                 Ok(()) => {
                     let is_renewal = claim == CompletedStep::Staged && self.renewed.is_some();
                     self.renewed = Some(Instant::now());
@@ -386,12 +361,12 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
     }
 
     /// Why a restore ends here by this record, where more is known than its reason.
-    fn cause_of(&self, record: &JournalRecord, sight: Option<&CoordinationState>) -> Option<(Reason, String)> {
+    fn cause_of(&self, record: &JournalRecord, published: Option<&CoordinationState>) -> Option<(Reason, String)> {
         let (reason, words) = match record {
             JournalRecord::Left { reason } | JournalRecord::Attempted { verdict: RestoreVerdict::Rollback, reason } => {
                 let words = match reason {
                     Reason::StepFailed => self.impossible.clone(),
-                    Reason::PeerLeft => sight.and_then(|sight| sight.given_up.clone()),
+                    Reason::PeerLeft => published.and_then(|published| published.given_up.clone()),
                     // What went wrong last, or what was waited for.
                     Reason::DeadlineExceeded => self.trouble.clone().or_else(|| Some(self.doing.clone())),
                     Reason::AllVerified
@@ -405,9 +380,9 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
             }
             // Who asked for it knows why.
             JournalRecord::Learned { verdict: RestoreVerdict::Rollback, from: _ }
-                if self.ledger.attempted.rollback.is_none() =>
+                if self.journal.summary().attempted.rollback.is_none() =>
             {
-                let decided = sight.and_then(|sight| sight.decided.as_ref());
+                let decided = published.and_then(|published| published.decided.as_ref());
                 (Reason::DecidedBefore, decided.map(|decided| format!("{}: {}", decided.node_name, decided.message)))
             }
             _ => return None,
@@ -415,16 +390,14 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
         words.filter(|words| !words.is_empty()).map(|words| (reason, words))
     }
 
-    fn record(&mut self, record: JournalRecord, sight: Option<&CoordinationState>) -> Result<(), ExecutorError> {
-        if let Some((reason, words)) = self.cause_of(&record, sight) {
-            self.humans.tell(ExecutorNotice::GivesUp(&words));
+    fn record(&mut self, record: JournalRecord, published: Option<&CoordinationState>) -> Result<(), ExecutorError> {
+        if let Some((reason, words)) = self.cause_of(&record, published) {
+            self.administrator.tell(ExecutorNotice::GivesUp(&words));
             self.cause = Some((reason, words));
         }
-        let elapsed = self.elapsed();
-        self.journal.append(record.clone(), elapsed)?;
-        self.ledger = self.ledger.with(&record, elapsed);
+        self.journal.append(record.clone())?;
         (self.failure, self.repeated, self.refused) = (None, None, false);
-        self.humans.tell(ExecutorNotice::Recorded(&record));
+        self.administrator.tell(ExecutorNotice::Recorded(&record));
         Ok(())
     }
 
@@ -434,7 +407,7 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
             Some((of, words)) if *of == reason => format!("{reason}: {words}"),
             Some(_) | None => reason.to_string(),
         };
-        match self.board.propose(verdict, reason, message).await {
+        match self.coordination.propose(verdict, reason, message).await {
             Ok(()) => self.refused = false,
             Err(error) => {
                 self.trouble(error.to_string());
@@ -455,39 +428,37 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
         let may_stop = matches!(effect, Effect::Stage | Effect::TakeSafetyBackup);
         let give_up = if may_stop { stop.child_token() } else { CancellationToken::new() };
         let carried = {
-            let Self {
-                machine, humans, journal, sealed, board, ledger, opened, before, refused, failure, wished, ..
-            } = self;
-            let begun_at = *ledger;
-            let mut work = machine.carry(effect, &begun_at, &give_up);
+            let Self { master, administrator, journal, sealed, coordination, refused, failure, wished, .. } = self;
+            let begun_at = *journal.summary();
+            let mut work = master.carry(effect, &begun_at, &give_up);
             loop {
                 // The work goes on while a slow store is read.
                 let looking = async {
-                    sleep(LOOK).await;
-                    if may_stop { board.read().await.ok() } else { None }
+                    sleep(LOOK_AGAIN).await;
+                    if may_stop { coordination.read().await.ok() } else { None }
                 };
-                let sight = tokio::select! {
+                let published = tokio::select! {
                     carried = &mut work => break carried,
-                    sight = looking => sight,
+                    published = looking => published,
                 };
-                let elapsed = *before + opened.elapsed();
-                if elapsed.saturating_sub(ledger.elapsed) >= KEEP_TIME_EVERY {
-                    keep_time(journal, ledger, elapsed)?;
+                if journal.elapsed().saturating_sub(journal.summary().elapsed) >= KEEP_TIME_EVERY {
+                    journal.append(JournalRecord::Waited)?;
                 }
                 if !may_stop {
                     continue;
                 }
-                has_store = sight.is_some();
-                *wished = humans.wishes().unwrap_or(*wished);
+                has_store = published.is_some();
+                *wished = administrator.wishes().unwrap_or(*wished);
                 // Only what others and humans say has changed: the host is this effect's own.
-                let store = sight.as_ref().map_or(StoreView::Silent, |sight| StoreView::Answers(sight.reading()));
+                let store =
+                    published.as_ref().map_or(StoreView::Silent, |published| StoreView::Answers(published.reading()));
                 let seen = Observed {
                     terms: &sealed.terms,
-                    journal: ledger,
+                    journal: journal.summary(),
                     host: *host,
                     store,
                     lost_answers: false,
-                    elapsed,
+                    elapsed: journal.elapsed(),
                     wishes: *wished,
                     failure: *failure,
                     refused: *refused,
@@ -511,7 +482,7 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
                     self.impossible = Some(words.clone());
                 }
                 self.trouble(words);
-                sleep(AFTER_FAILURE).await;
+                sleep(LOOK_AGAIN).await;
             }
         }
         Ok(())
@@ -521,7 +492,7 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
     /// is back; what needs the other members' etcds, once they are started, waits for them until the outage is over;
     /// and from when a Commit may exist on everything is tried for as long as it takes.
     fn is_hopeless(&mut self, effect: Effect, words: &str, has_store: bool) -> bool {
-        let may_leave = match self.ledger.phase() {
+        let may_leave = match self.phase() {
             ProtocolPhase::Staging | ProtocolPhase::Gathering | ProtocolPhase::Stopping | ProtocolPhase::Exchanging => {
                 true
             }
@@ -544,13 +515,13 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
         is_lasting
     }
 
-    async fn publish_outcome(&mut self, ended: Outcome, sight: Option<&CoordinationState>) {
-        let decided = sight.and_then(|sight| sight.decided.clone());
+    async fn publish_outcome(&mut self, ended: Outcome, published: Option<&CoordinationState>) {
+        let decided = published.and_then(|published| published.decided.clone());
         let why = decided.map_or((Reason::DecidedBefore, Reason::DecidedBefore.to_string()), |decided| {
             (decided.reason, decided.message)
         });
         let (reason, message) = why;
-        let why = match self.ledger.left_down {
+        let why = match self.journal.summary().left_down {
             Some(down) => {
                 let data = if ended == Outcome::Committed { "restored" } else { "old" };
                 (reason, format!("{message}; the {data} data is in place, but {down}"))
@@ -558,39 +529,32 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
             None => (reason, message),
         };
         let outage = outage_of(self.journal.entries());
-        let outcome = self.board.outcome_of(ended, why, outage, Timestamp::now());
+        let outcome = self.coordination.outcome_of(ended, why, outage, Timestamp::now());
         for _ in 0..OUTCOME_TRIES {
-            match self.board.publish_outcome(&outcome).await {
+            match self.coordination.publish_outcome(&outcome).await {
                 Ok(()) => return,
                 Err(error) => self.trouble(error.to_string()),
             }
-            sleep(AFTER_FAILURE).await;
+            sleep(LOOK_AGAIN).await;
         }
     }
 
     async fn pause(&self, wait: WaitReason, stop: &CancellationToken) {
-        let is_outage = self.ledger.quiesced_at.is_some() && !self.ledger.released && self.ledger.ended.is_none();
+        let summary = self.journal.summary();
+        let is_outage = summary.quiesced_at.is_some() && !summary.released && summary.ended.is_none();
         // After the safety backup everybody stops: whoever hears of it late is stopped late, and the first one waits
         // for the last.
-        let pause = if is_outage || wait == WaitReason::Safety { LOOK_IN_OUTAGE } else { LOOK };
+        let pause = if is_outage || wait == WaitReason::Safety { LOOK_OFTEN } else { LOOK_AGAIN };
         tokio::select! {
             () = stop.cancelled() => {}
             () = sleep(pause) => {}
         }
     }
 
-    /// Members by name instead of by seat.
-    fn words_of(&self, wait: &WaitReason) -> String {
-        let members = (0..).zip(&self.sealed.order.members);
-        members.fold(wait.to_string(), |words, (seat, member): (usize, _)| {
-            words.replace(&format!("#{seat}"), member.node_name.as_str())
-        })
-    }
-
     fn say(&mut self, doing: &str) {
         if self.doing != doing {
             doing.clone_into(&mut self.doing);
-            self.humans.tell(ExecutorNotice::Doing(doing));
+            self.administrator.tell(ExecutorNotice::Doing(doing));
         }
         if self.failure.is_none() && !self.refused {
             self.trouble = None;
@@ -599,7 +563,7 @@ impl<M: HostControl, H: AdministratorChannel> RestoreExecutor<M, H> {
 
     fn trouble(&mut self, words: String) {
         if self.trouble.as_ref() != Some(&words) {
-            self.humans.tell(ExecutorNotice::Trouble(&words));
+            self.administrator.tell(ExecutorNotice::Trouble(&words));
             self.trouble = Some(words);
         }
     }

@@ -7,13 +7,12 @@ use lifeboat_crds::NodeName;
 use lifeboat_crds::mac::RestoreKey;
 use lifeboat_crds::order::{EtcdClusterId, Order, RestoreId};
 use lifeboat_crds::signing::KnownKeys;
-use lifeboat_protocol::JournalSummary;
+use lifeboat_master::data_volume::error::DataVolumeError;
 use lifeboat_protocol::observed::MemberMarks;
 use lifeboat_protocol::start::{ObservedSeal, SealRefusal, SealStep, SlotState, decide_seal};
 use lifeboat_storage::ObjectStore;
 
 use crate::directory::{RestoreDirectory, RestoreDirectoryError, find_restores, lock_for_sealing, seal_order};
-use crate::journal::{JournalFileError, read_journal};
 use crate::slots::{KnownRestoreKeys, ProvenSlot, SlotError, SlotReader};
 
 /// What a node knows of its own data.
@@ -49,7 +48,7 @@ pub enum SealError {
     #[error(transparent)]
     Directory(#[from] RestoreDirectoryError),
     #[error(transparent)]
-    Journal(#[from] JournalFileError),
+    Volume(#[from] DataVolumeError),
 }
 
 /// An order that counts, before this node takes part in it.
@@ -131,7 +130,7 @@ pub fn seal_offered(lifeboat: &Path, offer: &JoinableOrder, volume: &NodeData) -
     let known_ids: Vec<RestoreId> = here.iter().map(|(id, _)| id.clone()).collect();
     let mut is_busy = false;
     for (_, directory) in &here {
-        is_busy |= !has_ended(directory)?;
+        is_busy |= directory.summary()?.is_none_or(|summary| summary.ended.is_none());
     }
     let order = &proven.received.order;
     let seat = order.members.iter().position(|member| member.node_name == *node);
@@ -155,10 +154,4 @@ pub fn seal_offered(lifeboat: &Path, offer: &JoinableOrder, volume: &NodeData) -
         }
         SealStep::Ignore(reason) => Ok(SealOutcome::Ignored(id, reason)),
     }
-}
-
-/// Whether the restore of a directory is over here; one whose journal cannot be understood is not.
-fn has_ended(directory: &RestoreDirectory) -> Result<bool, JournalFileError> {
-    let journal = read_journal(&directory.journal())?.and_then(Result::ok);
-    Ok(journal.is_some_and(|journal| JournalSummary::from(&journal).ended.is_some()))
 }

@@ -78,7 +78,8 @@ pub async fn start_restore(
     let place = order.coordination.as_str();
     let reader = SlotReader { store, place, known, keys: &trust, node: &order.author };
     let approved = approval(order);
-    let here: Vec<RestoreId> = find_restores(lifeboat)?.into_iter().map(|(id, _)| id).collect();
+    let here: Vec<RestoreId> =
+        find_restores(lifeboat).map_err(RestoreDirectoryError::from)?.into_iter().map(|(id, _)| id).collect();
     for _ in 0..ROUNDS {
         let slots = reader.read().await?;
         let found = reader.get(&order_key(place, &order.restore_id), LARGEST_ORDER).await?;

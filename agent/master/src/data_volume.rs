@@ -1,6 +1,5 @@
 //! etcd's data volume on this master: where everything lies in it, whose data it is, who uses it, and what is written
-//! down there of a member that leaves and comes back.
-//! Nothing is decided and nothing restored here.
+//! down there of its changes. Nothing is decided and nothing restored here.
 
 pub mod at_rest;
 pub mod command_result;
@@ -8,6 +7,7 @@ pub mod directories;
 pub mod error;
 pub mod exclusive_access;
 pub mod identity;
+pub mod journal;
 pub mod layout;
 pub mod member_run;
 pub mod new_data;

@@ -8,10 +8,10 @@ use lifeboat_etcd::client::{EtcdEndpoint, MemberClient, TlsFiles};
 use lifeboat_etcd::status::{MemberStatus, fetch_member};
 use lifeboat_master::data_volume::layout::MemberAddress;
 use lifeboat_master::kubeadm::master::KubeadmMaster;
+use lifeboat_master::runtime::joining_manifest::joining_manifest;
 use lifeboat_restore::file::order::FileOrder;
 use lifeboat_restore::host_control::served_etcd::clean_up_restored_etcd;
 use lifeboat_restore::member::decision::initial_cluster;
-use lifeboat_restore::member::manifest::joining_manifest;
 
 use crate::error::RebuildError;
 use crate::machine::{add_static_pod, etcd_directories};

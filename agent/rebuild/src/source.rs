@@ -37,8 +37,8 @@ pub struct SourceArchive {
 /// What the location tells of the time after the backup.
 #[derive(Default)]
 pub struct LaterHistory {
-    /// The highest that workers may have seen.
-    pub highest_revision: i64,
+    /// The newest and the chosen one: they note revisions that workers may have seen.
+    pub backups: Vec<Manifest>,
     /// Of the masters in the newest backup.
     pub peer_urls: Vec<String>,
     pub newest_backup: Option<Timestamp>,
@@ -114,13 +114,8 @@ impl SourceArchive {
         let last_rebuild = fetch_last_rebuild(&self.archives, state_dir).await?;
         let newest = self.archives.newest_of_all().await.map_err(RebuildError::archive)?;
         let newest = newest.as_ref().map_or(&self.manifest, |found| &found.manifest);
-        let revisions = [newest, &self.manifest].map(|manifest| manifest.snapshot.highest_revision_seen);
         Ok(LaterHistory {
-            highest_revision: revisions
-                .into_iter()
-                .flatten()
-                .chain(last_rebuild.iter().map(|rebuild| rebuild.revision))
-                .fold(0, i64::max),
+            backups: vec![newest.clone(), self.manifest.clone()],
             peer_urls: newest.cluster.members.iter().flat_map(|member| member.peer_urls.clone()).collect(),
             newest_backup: Some(newest.start_time),
             last_rebuild,

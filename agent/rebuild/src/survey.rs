@@ -16,6 +16,7 @@ use lifeboat_master::kubeadm::stored::{
 };
 use lifeboat_restore::file::order::{FileOrder, OrderSnapshot};
 use lifeboat_restore::file::proof::ProvenSnapshot;
+use lifeboat_restore::host_restores::highest_served::highest_served;
 use tokio_util::sync::CancellationToken;
 
 use crate::arguments::{RebuildArguments, endpoint_with_port};
@@ -107,9 +108,11 @@ impl RebuildSurvey<'_> {
         let api_servers = [old_endpoint.clone(), master.endpoint()?].into_iter().chain(rebuilt);
         let must_be_silent = sockets_of_masters(&peers, api_servers, master.api_server());
         let doubt = doubt_endpoint(&master.endpoint()?, master.api_server(), &addresses);
+        let heard = later.last_rebuild.as_ref().map(|rebuild| rebuild.revision);
+        let highest = highest_served((&self.arguments.state_dir, &etcd), &later.backups, heard);
         let first = FirstMaster {
             cluster: cluster.object(KUBE_SYSTEM).and_then(|namespace| namespace.uid),
-            order: order_alone(&snapshot, etcd.own, later.highest_revision),
+            order: order_alone(&snapshot, etcd.own, highest.map_err(RebuildError::failed)?),
             old_endpoint,
             old_nodes: names.into_iter().map(str::to_owned).collect(),
             old_hosts: cluster.host_ids(),

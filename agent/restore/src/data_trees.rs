@@ -1,18 +1,19 @@
-//! The two data trees of a restore, old and new: which lies in place, told by inode; exchanged, locked, thrown away.
-//! Blocking I/O.
+//! The two data trees of a change, old and new: which lies in place; exchanged, locked, thrown away. Nothing else moves
+//! etcd's data. Blocking I/O.
 
 use std::path::{Path, PathBuf};
 
 use lifeboat_archives::partial_file::partial_path;
 use lifeboat_crds::journal::{ExchangedInodes, WalInodes};
-use lifeboat_crds::order::EtcdClusterId;
+use lifeboat_crds::order::{EtcdClusterId, EtcdMemberId};
 use lifeboat_master::data_volume::directories::{inode_number, rename_durably};
 use lifeboat_master::data_volume::error::DataVolumeError;
-use lifeboat_master::data_volume::exclusive_access::{DatabaseLock, lock_database};
+use lifeboat_master::data_volume::exclusive_access::{FileLock, lock_database, lock_node};
 use lifeboat_master::data_volume::identity::read_wal_head;
 use lifeboat_master::data_volume::layout::{EtcdDirectories, StagingArea};
-use lifeboat_master::data_volume::new_data::clear_staging;
+use lifeboat_master::data_volume::new_data::{DataOwner, clear_staging};
 use lifeboat_master::host::crashsafe::{self, sync_directory};
+use lifeboat_protocol::member::MemberDirectoryState;
 use lifeboat_protocol::next_step::{DataSide, ExchangedTree};
 use lifeboat_protocol::observed::{DatabaseLocks, PlacedTree, PlacedTrees, StagingState};
 use rustix::fs::RenameFlags;
@@ -21,10 +22,10 @@ use rustix::fs::RenameFlags;
 pub struct DataTrees {
     place: EtcdDirectories,
     directory: StagingArea,
-    old: Option<DatabaseLock>,
+    old: Option<FileLock>,
     /// There is no old database to lock, as where somebody deleted it; nobody can run it either.
     old_is_gone: bool,
-    new: Option<DatabaseLock>,
+    new: Option<FileLock>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,8 +38,7 @@ pub struct DataLayout {
 }
 
 impl DataTrees {
-    pub fn new(place: EtcdDirectories, id: &str) -> Self {
-        let directory = place.directory(id);
+    pub const fn new(place: EtcdDirectories, directory: StagingArea) -> Self {
         Self { place, directory, old: None, old_is_gone: false, new: None }
     }
 
@@ -51,7 +51,7 @@ impl DataTrees {
     }
 
     /// The lock of the old data, which nothing must start on; that of the new is given up.
-    pub fn into_old_lock(self) -> Option<DatabaseLock> {
+    pub fn into_old_lock(self) -> Option<FileLock> {
         self.old
     }
 
@@ -228,6 +228,35 @@ impl DataTrees {
         }
         rename_durably(&staged, &live, RenameFlags::EXCHANGE)
     }
+
+    /// Which member the data in place is of.
+    pub fn placed_member(&self) -> Result<MemberDirectoryState, DataVolumeError> {
+        if inode_number(&self.place.member())?.is_none() {
+            return Ok(MemberDirectoryState::Nothing);
+        }
+        let head = read_wal_head(&self.place.wal()).map_err(DataVolumeError::disk("read", &self.place.wal()))?;
+        Ok(head.map_or(MemberDirectoryState::Unreadable, |head| MemberDirectoryState::Of(EtcdMemberId(head.node_id))))
+    }
+
+    /// The exchange for a member that gets its new data from the others: nothing takes the place of the old. What was
+    /// moved first is the old data, and stays; what a later start left goes beside it.
+    pub fn move_aside(&self) -> Result<(), DataVolumeError> {
+        let _locks = (lock_node(&self.place)?, lock_database(&self.place.database())?);
+        let put = |live: &Path, old: &Path, beside: &Path| {
+            let Some(found) = inode_number(live)? else { return Ok(()) };
+            let to = if old.exists() { beside.join(format!("left-{found}")) } else { old.to_owned() };
+            rename_durably(live, &to, RenameFlags::NOREPLACE)
+        };
+        // The WAL first: once `member` is gone all counts as done, and etcd would come up on the old WAL.
+        if let (Some(wal), Some(old)) = (&self.place.wal_dir, &self.directory.old_wal) {
+            put(wal, old, old)?;
+            // etcd makes its own directories, but may not where its WAL lies apart.
+            crashsafe::make_directory(wal, 0o700)?;
+            DataOwner::of(&self.place)?.apply_to(wal)?;
+        }
+        crashsafe::make_directory(&self.directory.old(), 0o700)?;
+        put(&self.place.member(), &self.directory.old().join("member"), &self.directory.old())
+    }
 }
 
 fn which(found: Option<u64>, old: u64, new: u64) -> PlacedTree {
@@ -258,7 +287,7 @@ mod tests {
             std::fs::create_dir_all(member.join("wal")).unwrap();
             std::fs::write(member.join("snap/db"), member.display().to_string()).unwrap();
         }
-        DataTrees::new(place, "0123")
+        DataTrees::new(place.clone(), place.directory("0123"))
     }
 
     #[test]
@@ -323,6 +352,38 @@ mod tests {
         trees.exchange(ExchangedTree::Member, DataSide::Old, known).unwrap();
         trees.discard(known).unwrap();
         assert_eq!(std::fs::read_dir(trees.place.member()).unwrap().count(), 0);
+    }
+
+    #[test]
+    fn a_member_keeps_what_was_moved_first_and_never_its_old_wal_alone_in_place() {
+        let root = tempfile::tempdir().unwrap();
+        // The WAL on another file system, where there is one.
+        let wal_disk = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap();
+        let wal_dir = Some(wal_disk.path().join("wal"));
+        let place = EtcdDirectories { wal_dir, ..EtcdDirectories::in_directory(root.path()) };
+        let area = place.directory("member-0123");
+        let trees = DataTrees::new(place.clone(), area.clone());
+        let fill = |text: &str| {
+            std::fs::create_dir_all(place.member().join("snap")).unwrap();
+            std::fs::create_dir_all(place.wal()).unwrap();
+            std::fs::write(place.database(), text).unwrap();
+            std::fs::write(place.wal().join("0.wal"), text).unwrap();
+        };
+        fill("old");
+        // Cut off between the two moves.
+        std::fs::create_dir_all(&area.root).unwrap();
+        std::fs::write(area.old(), "in the way").unwrap();
+        trees.move_aside().unwrap_err();
+        assert!(!place.wal().join("0.wal").exists());
+        assert_eq!(trees.placed_member().unwrap(), MemberDirectoryState::Unreadable, "so it is moved again");
+        std::fs::remove_file(area.old()).unwrap();
+        trees.move_aside().unwrap();
+        assert_eq!(trees.placed_member().unwrap(), MemberDirectoryState::Nothing);
+        fill("left");
+        trees.move_aside().unwrap();
+        assert_eq!(std::fs::read(area.old().join("member/snap/db")).unwrap(), b"old");
+        assert_eq!(std::fs::read(area.old_wal.unwrap().join("0.wal")).unwrap(), b"old");
+        assert_eq!(std::fs::read_dir(place.wal()).unwrap().count(), 0);
     }
 
     #[test]

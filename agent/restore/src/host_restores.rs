@@ -4,20 +4,24 @@
 pub mod administrator;
 pub mod executor_files;
 pub mod highest_served;
+pub mod kept_data;
 pub mod launch;
 pub mod local_status;
 pub mod manual_decision;
 pub mod preflight;
+pub mod progress;
 pub mod restore_host;
+pub mod runtimes;
 pub mod under_way;
 
 use lifeboat_archives::archives::ArchiveError;
 use lifeboat_archives::archives::file::LocationFileError;
-use lifeboat_executor::{ExecutorError, JournalFileError, RestoreDirectoryError, RestoreStartError, SealError};
+use lifeboat_executor::{ExecutorError, RestoreDirectoryError, RestoreStartError, SealError};
 use lifeboat_master::control_plane::pods::StaticPodFilesError;
 use lifeboat_master::data_volume::error::DataVolumeError;
 use lifeboat_master::host::crashsafe::FileWriteError;
 use lifeboat_master::node::NodeError;
+use lifeboat_master::runtime::error::HostControlError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum HostRestoreError {
@@ -42,8 +46,6 @@ pub enum HostRestoreError {
     #[error(transparent)]
     Directory(#[from] RestoreDirectoryError),
     #[error(transparent)]
-    Journal(#[from] JournalFileError),
-    #[error(transparent)]
     Run(#[from] ExecutorError),
     #[error(transparent)]
     Write(#[from] FileWriteError),
@@ -54,6 +56,12 @@ pub enum HostRestoreError {
 impl From<StaticPodFilesError> for HostRestoreError {
     fn from(error: StaticPodFilesError) -> Self {
         Self::Failed(error.to_string())
+    }
+}
+
+impl From<HostControlError> for HostRestoreError {
+    fn from(error: HostControlError) -> Self {
+        Self::Failed(error.words)
     }
 }
 
@@ -71,12 +79,11 @@ impl HostRestoreError {
             | Self::Volume(_)
             | Self::Failed(_)
             | Self::Directory(_)
-            | Self::Journal(_)
             | Self::Run(_)
             | Self::Write(_)
             | Self::Io(_)
             | Self::Start(RestoreStartError::Directory(_))
-            | Self::Seal(SealError::Directory(_) | SealError::Journal(_)) => true,
+            | Self::Seal(SealError::Directory(_) | SealError::Volume(_)) => true,
             Self::Refused(_)
             | Self::GoesOn(_)
             | Self::Archive(_)
@@ -97,7 +104,6 @@ impl HostRestoreError {
             | Self::Start(_)
             | Self::Seal(_)
             | Self::Directory(_)
-            | Self::Journal(_)
             | Self::Run(_)
             | Self::Write(_)
             | Self::Io(_) => 1,

@@ -8,15 +8,11 @@
 
 pub mod beginning;
 pub mod command;
-pub mod control;
 pub mod decision;
-pub mod manifest;
 mod membership;
-pub mod placed_data;
 pub mod quorum;
 mod run;
 mod safety_snapshot;
-mod static_pods;
 pub mod survey;
 
-pub use run::{MemberRun, RunMemberArguments, launch_here, run};
+pub use run::MemberRun;

@@ -17,7 +17,6 @@ pub mod unreachable;
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Secret;
 use lifeboat_archives::archives::ArchiveError;
@@ -34,6 +33,7 @@ use lifeboat_executor::{OrderLookup, RestoreStartError, SealOutcome};
 use lifeboat_master::host::shell_words::shell_path;
 use lifeboat_master::host::small_file::read_small;
 use lifeboat_master::node::NodeArguments;
+use lifeboat_master::waits::STORE_ANSWERS_WITHIN;
 use lifeboat_protocol::start::{SealRefusal, StartRefusal};
 use lifeboat_storage::ObjectStore;
 use tokio::sync::Mutex;
@@ -49,8 +49,6 @@ use crate::host_restores::HostRestoreError;
 use crate::host_restores::executor_files::{ExecutorFiles, LARGEST_IDENTITY};
 use crate::host_restores::local_status::read_local_status;
 use crate::host_restores::restore_host::{RestoreHost, discover_restore_host};
-
-const MANIFEST_READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Clone)]
 pub struct RestoreAgent {
@@ -191,7 +189,7 @@ impl RestoreAgent {
         let cancel = CancellationToken::new();
         let (store, cluster) = (store.as_ref(), order.backup.cluster.as_str());
         let manifests =
-            ClusterManifests { store, cluster, known: &known, patience: MANIFEST_READ_TIMEOUT, cancel: &cancel };
+            ClusterManifests { store, cluster, known: &known, patience: STORE_ANSWERS_WITHIN, cancel: &cancel };
         let found = manifests.fetch(&order.backup.backup_id).await.map_err(|error| {
             let words = format!("restore {id} was started, but its backup is not in the same location: {error}");
             HostRestoreError::Refused(words)

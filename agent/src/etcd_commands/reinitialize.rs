@@ -177,7 +177,7 @@ async fn without_supervisor(
     let name = site.name.as_str();
     let begun = Timestamp::now();
     let open = open_runs(&site.lifeboat())?.into_iter().next();
-    let id = open.map_or_else(|| RestoreId::new(HOST, name, 1, &begun.to_string()), |(id, _)| id);
+    let id = open.map_or_else(|| RestoreId::new(HOST, name, 1, &begun.to_string()), |run| run.id().clone());
     let run = begin_member_run(&site, &id, MemberRunAuthor { namespace: HOST, name, attempt: 1 }, endpoints).await?;
     let Some(deadline) = deadline else {
         let words = format!("started in the background. Progress: {}\n", run.root().display());

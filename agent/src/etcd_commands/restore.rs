@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
 use jiff::Timestamp;
-use lifeboat_master::data_volume::exclusive_access::{DatabaseLock, lock_node};
+use lifeboat_master::data_volume::exclusive_access::{FileLock, lock_node};
 use lifeboat_master::data_volume::layout::{EtcdDirectories, MemberAddress};
 use lifeboat_master::host::crashsafe::{self, sync_directory};
 use lifeboat_master::host::discovery::Platform;
@@ -15,7 +15,7 @@ use lifeboat_master::host::stop_flag::StopFlag;
 use lifeboat_master::host::tools::EtcdMinorVersion;
 use lifeboat_master::node::{LocalMaster, NodeArguments};
 use lifeboat_protocol::file::PendingRestore;
-use lifeboat_restore::file::journal::{find_kept_data, remove_unused_staging};
+use lifeboat_restore::file::journal::remove_unused_staging;
 use lifeboat_restore::file::order::{FileOrder, short_code};
 use lifeboat_restore::file::outcome::{FileRestorePhase, FileRestoreResult};
 use lifeboat_restore::file::peer_url::parse_peer_url;
@@ -24,6 +24,7 @@ use lifeboat_restore::file::perform::{
 };
 use lifeboat_restore::file::proof::{ProvenSnapshot, prove_kept_file};
 use lifeboat_restore::file::stage::RestoreTools;
+use lifeboat_restore::host_restores::kept_data::kept_paths;
 use lifeboat_restore::host_restores::under_way::refuse_while_order_waits;
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
@@ -274,7 +275,7 @@ fn begin(
     arguments: &EtcdRestoreArguments,
     node: &LocalMaster,
     place: &EtcdDirectories,
-    lock: &DatabaseLock,
+    lock: &FileLock,
     file: &Path,
     stop: &AtomicBool,
 ) -> Result<FileRestoreAnswer, CommandError> {
@@ -461,7 +462,7 @@ fn report(state: FileRestoreState, place: &EtcdDirectories, order: Option<&FileO
         cluster_id: order.map(|order| order.cluster_id().to_string()),
         revision: order.map(|order| order.bump_to),
         remarks: Vec::new(),
-        kept: find_kept_data(place).unwrap_or_default(),
+        kept: kept_paths(place).unwrap_or_default(),
         last_result: FileRestoreResult::read(&place.result()).ok().flatten(),
     }
 }
@@ -470,7 +471,7 @@ fn go_on(
     arguments: &EtcdRestoreArguments,
     node: &LocalMaster,
     place: &EtcdDirectories,
-    lock: &DatabaseLock,
+    lock: &FileLock,
     proven: Option<ProvenSnapshot>,
     stop: &AtomicBool,
 ) -> Result<FileRestoreAnswer, CommandError> {
@@ -546,6 +547,9 @@ fn show(node: &LocalMaster, place: &EtcdDirectories) -> Result<FileRestoreAnswer
     }
     for path in &report.kept {
         let _ = writeln!(words, "kept: {}", path.display());
+    }
+    if !report.kept.is_empty() {
+        words.push_str("`lifeboat restore cleanup` removes old data that you no longer need\n");
     }
     Ok(FileRestoreAnswer::done(words, report))
 }

@@ -13,10 +13,10 @@ use lifeboat_archives::snapshot_file::SaveError;
 use lifeboat_etcd::quota::quota_warning;
 use lifeboat_master::data_volume::directories::check_exchangeable;
 use lifeboat_master::data_volume::exclusive_access::{
-    DatabaseLock, check_no_open_files, find_listening_address, lock_database,
+    FileLock, check_no_open_files, find_listening_address, lock_database,
 };
 use lifeboat_master::data_volume::layout::{EtcdDirectories, MemberAddress, PRIVATE};
-use lifeboat_master::data_volume::new_data::{DataOwner, check_space};
+use lifeboat_master::data_volume::new_data::{DataOwner, check_space_with_snapshot};
 use lifeboat_master::host::crashsafe::{self, sync_directory};
 use lifeboat_master::host::shell_words::shell_path;
 use lifeboat_master::host::tools::{EtcdMinorVersion, find_restore_tool};
@@ -67,7 +67,7 @@ pub struct StagedRestore {
 }
 
 /// Proves that nothing of etcd and no API server runs on this node, and keeps etcd from starting meanwhile.
-pub fn prove_stopped(node: &LocalMaster, place: &EtcdDirectories) -> Result<Option<DatabaseLock>, CommandError> {
+pub fn prove_stopped(node: &LocalMaster, place: &EtcdDirectories) -> Result<Option<FileLock>, CommandError> {
     check_not_followed(node)?;
     let lock = lock_database(&place.database())?;
     check_no_open_files(place)?;
@@ -118,7 +118,7 @@ fn check_outlasts(file: &Path, place: &EtcdDirectories) -> Result<(), CommandErr
 pub fn stage_file(
     node: &LocalMaster,
     place: &EtcdDirectories,
-    _held: &DatabaseLock,
+    _held: &FileLock,
     wanted: &StagingRequest<'_>,
     stop: &AtomicBool,
 ) -> Result<StagedRestore, CommandError> {
@@ -141,8 +141,7 @@ pub fn stage_file(
     let _stopped = prove_stopped(node, place)?;
     check_exchangeable(place)?;
     let size = std::fs::metadata(file).map_err(FileRestoreError::disk("opened", file))?.len();
-    // The file itself, and the data made of it.
-    check_space(place, size.saturating_mul(2))?;
+    check_space_with_snapshot(place, size)?;
     let found = node.discovery();
     let mut remarks = found.not_covered.clone();
     remarks.extend(quota_warning(size, found.quota));
@@ -218,8 +217,7 @@ fn mint_here(
         remarks.push(words);
         None
     });
-    let served = highest_served(&node.state_dir, place).map_err(|error| CommandError::Failed(error.to_string()))?;
-    let once = manifest.as_ref().and_then(|manifest| manifest.snapshot.highest_revision_seen);
+    let highest = highest_served((&node.state_dir, place), &manifest, live.map(|live| live.revision))?;
     let of_file = StoredMembership::read(&proven.database, manifest.as_ref());
     let here = live.map(|live| StoredMembership::read(live, None));
     let (named, lost) = (wanted.members, wanted.lost);
@@ -230,7 +228,7 @@ fn mint_here(
         size: proven.size,
         database: &proven.database,
         sources,
-        highest_seen: served.max(once).max(live.map(|live| live.revision)),
+        highest_seen: Some(highest),
         token: hex::encode(rand::random::<[u8; 16]>()),
         now: Timestamp::now(),
     });

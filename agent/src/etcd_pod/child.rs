@@ -1,18 +1,18 @@
 //! etcd as the supervisor's child, while its member leaves and comes back: orders to the loop that owns the child.
 
-use std::cell::{Cell, RefCell};
 use std::ffi::OsString;
-use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use jiff::Timestamp;
-use lifeboat_master::data_volume::command_result::CommandOutcome;
-use lifeboat_protocol::member::EtcdProcessState;
-use lifeboat_restore::member::control::EtcdControl;
-use lifeboat_restore::member::placed_data::PlacedData;
+use async_trait::async_trait;
+use lifeboat_master::runtime::error::{EffectResult, HostControlError, transient_error};
+use lifeboat_master::runtime::{ControlPlaneRuntime, ControlPlaneState};
+use lifeboat_protocol::next_step::{DataSide, EtcdClients};
+use lifeboat_protocol::observed::{ControlPlane, EtcdState};
 use tokio::sync::{mpsc, oneshot};
 
 use super::settings::SupervisorSettings;
-use super::work::{REINITIALIZE, may_start, write_command_result};
+use super::work::may_start;
 
 #[derive(Debug)]
 pub enum ChildCommand {
@@ -25,71 +25,65 @@ pub type PendingChildCommand = (ChildCommand, oneshot::Sender<()>);
 
 #[derive(Clone, Debug)]
 pub struct ChildHandle {
-    pub runs: Rc<Cell<bool>>,
+    pub runs: Arc<AtomicBool>,
     pub orders: mpsc::Sender<PendingChildCommand>,
 }
 
 impl ChildHandle {
-    async fn order(&self, order: ChildCommand) -> Result<(), String> {
-        let ended = |()| "the supervisor is shutting down".to_owned();
+    async fn order(&self, order: ChildCommand) -> EffectResult {
+        let ended = || transient_error("the supervisor is shutting down");
         let (done, carried_out) = oneshot::channel();
-        self.orders.send((order, done)).await.map_err(|_| ended(()))?;
-        carried_out.await.map_err(|_| ended(()))
+        self.orders.send((order, done)).await.map_err(|_| ended())?;
+        carried_out.await.map_err(|_| ended())
     }
 }
 
-pub struct SupervisedEtcd<'s> {
+/// The runtime within etcd's pod. It has etcd alone: the kubelet runs its clients, whatever happens here.
+pub struct SupervisedRuntime<'s> {
     pub settings: &'s SupervisorSettings,
-    pub data: PlacedData,
-    pub child: ChildHandle,
-    pub members: RefCell<Option<String>>,
-    pub begun: Timestamp,
+    pub child: &'s ChildHandle,
+    /// Whom etcd is to join.
+    pub members: Option<String>,
 }
 
-impl EtcdControl for SupervisedEtcd<'_> {
-    /// Whoever gave the command waits for the answer.
-    const WAITS_FOR_TURN: bool = false;
-
-    fn data(&self) -> &PlacedData {
-        &self.data
+#[async_trait]
+impl ControlPlaneRuntime for SupervisedRuntime<'_> {
+    fn look(&self) -> Result<ControlPlaneState, HostControlError> {
+        let runs = self.child.runs.load(Ordering::Relaxed);
+        Ok(ControlPlaneState {
+            etcd: if runs { EtcdState::Full } else { EtcdState::Stopped },
+            etcd_process: None,
+            control_plane: if runs { ControlPlane::All } else { ControlPlane::None },
+            strangers: false,
+            held: !runs,
+            given_back: runs,
+            manifests_saved: true,
+        })
     }
 
-    fn etcd(&self) -> Result<EtcdProcessState, String> {
-        Ok(if self.child.runs.get() { EtcdProcessState::Runs } else { EtcdProcessState::Stopped })
-    }
-
-    fn joins(&self, initial_cluster: &str) -> bool {
-        self.members.borrow().as_deref() == Some(initial_cluster)
-    }
-
-    fn set_members(&self, initial_cluster: &str) -> Result<(), String> {
-        self.members.replace(Some(initial_cluster.to_owned()));
-        Ok(())
-    }
-
-    async fn stop(&self) -> Result<(), String> {
+    async fn stop_etcd(&mut self) -> EffectResult {
         self.child.order(ChildCommand::Stop).await
     }
 
-    async fn start_etcd(&self) -> Result<(), String> {
-        let members = self.members.borrow().clone().ok_or("the list of etcd members is not known")?;
-        self.child.order(ChildCommand::Start(self.settings.joining(&members))).await
+    fn joins(&self, initial_cluster: &str) -> bool {
+        self.members.as_deref() == Some(initial_cluster)
     }
 
-    /// The kubelet does.
-    async fn start_clients(&self) -> Result<(), String> {
+    fn set_members(&mut self, initial_cluster: &str) -> EffectResult {
+        self.members = Some(initial_cluster.to_owned());
         Ok(())
     }
 
+    async fn start_alone(&mut self, _clients: EtcdClients) -> Result<bool, HostControlError> {
+        let members = self.members.as_ref().ok_or_else(|| transient_error("the list of etcd members is not known"))?;
+        self.child.order(ChildCommand::Start(self.settings.joining(members))).await.map(|()| true)
+    }
+
     /// An emptied one is left to the supervisor, which says what can be done.
-    async fn put_back(&self) -> Result<(), String> {
-        if self.child.runs.get() || !may_start(self.settings) {
+    async fn start_all(&mut self, _data: DataSide) -> EffectResult {
+        if self.look()?.given_back || !may_start(self.settings) {
             return Ok(());
         }
         self.child.order(ChildCommand::Start(self.settings.line.clone())).await
-    }
-
-    fn tell(&self, words: &str) {
-        write_command_result(self.settings, REINITIALIZE, CommandOutcome::Running, words.to_owned(), self.begun);
     }
 }

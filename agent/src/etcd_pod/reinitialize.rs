@@ -1,12 +1,7 @@
 //! The command `reinitialize`: begins a run, or goes on with the one that an agent has prepared or a kill has ended,
 //! and answers. Reads etcd's data volume, asks the other members.
 
-use std::cell::RefCell;
-use std::time::Duration;
-
 use jiff::Timestamp;
-use lifeboat_crds::order::RestoreId;
-use lifeboat_executor::JournalFile;
 use lifeboat_master::data_volume::command_result::CommandOutcome;
 use lifeboat_master::data_volume::directories::check_data_movable;
 use lifeboat_master::data_volume::error::DataVolumeError;
@@ -14,37 +9,35 @@ use lifeboat_master::data_volume::layout::EtcdDirectories;
 use lifeboat_master::data_volume::member_run::{MemberRunDirectory, MemberRunRequest, open_runs};
 use lifeboat_master::data_volume::new_data::check_space;
 use lifeboat_master::host::crashsafe;
+use lifeboat_master::waits::LOOK_AGAIN;
 use lifeboat_protocol::member::MemberDirectoryState;
+use lifeboat_restore::data_trees::DataTrees;
 use lifeboat_restore::host_restores::HostRestoreError;
+use lifeboat_restore::host_restores::progress::read_give_up_reason;
 use lifeboat_restore::member::MemberRun;
 use lifeboat_restore::member::decision::{ClusterReport, check_alarms, check_leaving, own_entry};
-use lifeboat_restore::member::placed_data::PlacedData;
 use lifeboat_restore::member::quorum::{QuorumClient, find_endpoints};
 use tokio_util::sync::CancellationToken;
 
-use super::child::{ChildHandle, SupervisedEtcd};
+use super::child::{ChildHandle, SupervisedRuntime};
 use super::command_file::{CommandFileContent, read_command, remove_command};
 use super::settings::SupervisorSettings;
 use super::work::{REINITIALIZE, refuse, write_command_result};
 
-const TRY_AGAIN: Duration = Duration::from_secs(2);
-
 /// The run that this supervisor is to carry out, if one is there. What an agent has prepared waits for its command.
-pub fn find_run(place: &EtcdDirectories) -> Result<Option<(RestoreId, MemberRunDirectory)>, DataVolumeError> {
+pub fn find_run(place: &EtcdDirectories) -> Result<Option<MemberRunDirectory>, DataVolumeError> {
     let is_asked = matches!(read_command(&place.command()), Ok(CommandFileContent::Reinitialize));
     let open = open_runs(&place.own_directory())?.into_iter();
-    let ours = open.filter(|(_, run)| run.is_by_command() && (is_asked || run.has_begun() || run.is_void()));
-    Ok(ours.max_by_key(|(_, run)| run.has_begun()))
+    let ours = open.filter(|run| run.is_by_command() && (is_asked || run.has_begun() || run.is_void()));
+    Ok(ours.max_by_key(MemberRunDirectory::has_begun))
 }
 
 /// Whether the member has come back already as far as its new data: etcd runs on that, whatever is left to be done,
 /// because the others may need its vote.
 pub fn has_new_data(place: &EtcdDirectories) -> bool {
-    let Ok(Some((id, run))) = find_run(place) else { return false };
-    let started = run.ledger().started;
-    started.is_some_and(|id_of_new| {
-        PlacedData::of(place, &id).member().is_ok_and(|placed| placed == MemberDirectoryState::Of(id_of_new))
-    })
+    let Ok(Some(run)) = find_run(place) else { return false };
+    let placed = DataTrees::new(place.clone(), run.staging_area(place)).placed_member();
+    run.summary().started.is_some_and(|new| placed.is_ok_and(|placed| placed == MemberDirectoryState::Of(new)))
 }
 
 /// Obeys the command, or ends what was begun; tries again until that is done.
@@ -56,7 +49,7 @@ pub async fn reinitialize(settings: &SupervisorSettings, child: ChildHandle) {
             tracing::error!("the re-initialisation cannot continue: {words}");
             said = words;
         }
-        tokio::time::sleep(TRY_AGAIN).await;
+        tokio::time::sleep(LOOK_AGAIN).await;
     }
 }
 
@@ -64,12 +57,12 @@ async fn carry_out(settings: &SupervisorSettings, child: &ChildHandle) -> Result
     let place = &settings.place;
     let found = find_run(place)?;
     let asked = match &found {
-        Some((_, run)) => run.asked()?,
+        Some(run) => run.asked()?,
         None => None,
     };
     let endpoints = known_endpoints(settings, asked.as_ref()).await;
-    let (id, run) = match found {
-        Some((id, run)) if run.has_begun() || run.is_void() => (id, run),
+    let run = match found {
+        Some(run) if run.has_begun() || run.is_void() => run,
         prepared => match check(settings, &endpoints).await {
             Ok(cluster) => prepared.map_or_else(|| begin(place, &cluster, &endpoints), Ok)?,
             Err(words) => {
@@ -80,24 +73,18 @@ async fn carry_out(settings: &SupervisorSettings, child: &ChildHandle) -> Result
     };
     let Some(asked) = run.asked()? else { return Ok(()) };
     let begun = asked.time;
-    let etcd = SupervisedEtcd {
-        settings,
-        data: PlacedData::of(place, &id),
-        child: child.clone(),
-        members: RefCell::default(),
-        begun,
-    };
-    let journal = JournalFile::open(&run.journal(), &run.lock())?;
-    let mut member_run = MemberRun::new(&id, MemberRunRequest { endpoints, ..asked }, &settings.own, etcd, journal);
+    let mut runtime = SupervisedRuntime { settings, child, members: None };
+    let asked = MemberRunRequest { endpoints, ..asked };
+    let mut member_run = MemberRun::open(place, &run, asked, &settings.own, &mut runtime)?;
     let Some(end) = member_run.carry_out(&CancellationToken::new()).await? else { return Ok(()) };
-    let ledger = run.ledger();
-    let (outcome, words) = match ledger.started.filter(|_| end.rejoined) {
+    let summary = run.summary();
+    let (outcome, words) = match summary.started.filter(|_| end.rejoined) {
         Some(member) => {
             (CommandOutcome::Done, format!("the member votes again as {member}, with the content of the others"))
         }
         None => {
-            let outcome = if ledger.stopping { CommandOutcome::Failed } else { CommandOutcome::Refused };
-            (outcome, std::fs::read_to_string(run.why()).unwrap_or_else(|_| end.message.clone()))
+            let outcome = if summary.stopping { CommandOutcome::Failed } else { CommandOutcome::Refused };
+            (outcome, read_give_up_reason(run.root()).unwrap_or_else(|| end.message.clone()))
         }
     };
     // A restore that took its place has answered already.
@@ -134,15 +121,16 @@ fn begin(
     place: &EtcdDirectories,
     cluster: &ClusterReport,
     endpoints: &[String],
-) -> Result<(RestoreId, MemberRunDirectory), DataVolumeError> {
+) -> Result<MemberRunDirectory, DataVolumeError> {
     let (id, asked) = MemberRunRequest::of_command(place, cluster.id.to_string(), endpoints.to_vec(), Timestamp::now());
     let run = MemberRunDirectory::of(&place.own_directory(), &id);
     run.make(&asked, &[])?;
-    Ok((id, run))
+    Ok(run)
 }
 
 #[cfg(test)]
 mod tests {
+    use lifeboat_crds::order::RestoreId;
     use lifeboat_master::data_volume::released_run::{adopt_released_run, fixtures::write_released};
 
     use super::*;
@@ -161,7 +149,7 @@ mod tests {
             time: Timestamp::UNIX_EPOCH,
         };
         let run = |name| MemberRunDirectory::of(&place.own_directory(), &RestoreId::new("ns", name, 1, "n"));
-        let found = || find_run(&place).unwrap().map(|(_, run)| run);
+        let found = || find_run(&place).unwrap();
         run("of-the-host").make(&asked(false), &[]).unwrap();
         run("prepared").make(&asked(true), &[]).unwrap();
         assert_eq!(found(), None);

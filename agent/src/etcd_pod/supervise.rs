@@ -4,16 +4,16 @@
 use std::ffi::OsString;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{ExitCode, ExitStatus};
-use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::future::OptionFuture;
-use lifeboat_master::data_volume::exclusive_access::DatabaseLock;
+use lifeboat_master::data_volume::exclusive_access::FileLock;
 use lifeboat_master::data_volume::released_run::adopt_released_run;
 use lifeboat_master::host::arguments::variable_of;
 use lifeboat_master::host::child::child_command;
+use lifeboat_master::waits::StopGrace;
 use lifeboat_protocol::file::PendingRestore;
 use lifeboat_restore::file::perform::{FileRestoreOutcome, read_pending};
 use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, set_child_subreaper, waitpid};
@@ -30,8 +30,6 @@ use super::work::{self, UnremovableCommand};
 /// How often the control files are looked at; a command is to be seen within five seconds.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 const REPEAT_EVERY: Duration = Duration::from_secs(60);
-/// etcd hands on its lead and closes its database when it is asked to end; the kubelet waits no longer either.
-const STOP_WITHIN: Duration = Duration::from_secs(30);
 
 const PASSED: [(SignalKind, Signal); 6] = [
     (SignalKind::terminate(), Signal::TERM),
@@ -48,7 +46,7 @@ pub async fn supervise(settings: SupervisorSettings) -> Result<ExitCode, String>
     let _ = set_child_subreaper(Some(getpid()));
     let mut stuck = UnremovableCommand::default();
     // The lock of replaced data: a stray etcd that waits for it must not run on it.
-    let mut _old: Option<DatabaseLock> = None;
+    let mut _old: Option<FileLock> = None;
     loop {
         if let Some(code) = before_start(&settings, &mut signals, &mut _old, &mut stuck).await {
             return Ok(code);
@@ -64,7 +62,7 @@ pub async fn supervise(settings: SupervisorSettings) -> Result<ExitCode, String>
 async fn before_start(
     settings: &SupervisorSettings,
     signals: &mut SignalStreams,
-    old: &mut Option<DatabaseLock>,
+    old: &mut Option<FileLock>,
     stuck: &mut UnremovableCommand,
 ) -> Option<ExitCode> {
     let mut said: Option<(String, Instant)> = None;
@@ -148,14 +146,14 @@ async fn serve(
 ) -> Result<Option<ExitCode>, String> {
     let failed = |error: std::io::Error| format!("cannot wait for the etcd process: {error}");
     let (orders, mut placed) = mpsc::channel(1);
-    let handle = ChildHandle { runs: Rc::default(), orders };
+    let handle = ChildHandle { runs: Arc::default(), orders };
     let mut is_rejoining = !matches!(find_run(&settings.place), Ok(None)) || work::take_command(settings, stuck);
     let rejoin = || OptionFuture::from(Some(Box::pin(reinitialize(settings, handle.clone()))));
     let mut rejoined = if is_rejoining { rejoin() } else { OptionFuture::from(None) };
     // Where it crashes again and again, nothing could be asked beside it.
     let is_held = is_rejoining && !has_new_data(&settings.place);
     let mut child = if is_held { None } else { Some(spawn(&settings.line)?) };
-    handle.runs.set(!is_held);
+    handle.runs.store(!is_held, Ordering::Relaxed);
     let after_restore = work::settle_restore(settings);
     tokio::pin!(after_restore);
     let mut is_settled = false;
@@ -180,7 +178,7 @@ async fn serve(
                 if let ChildCommand::Start(line) = order {
                     child = Some(spawn(&line)?);
                 }
-                handle.runs.set(child.is_some());
+                handle.runs.store(child.is_some(), Ordering::Relaxed);
                 let _ = done.send(());
             }
             _ = &mut rejoined, if is_rejoining => {
@@ -216,7 +214,7 @@ async fn wait(child: &mut Option<Child>) -> std::io::Result<ExitStatus> {
 
 async fn stop(child: &mut Child) -> std::io::Result<ExitStatus> {
     send(child, Signal::TERM);
-    match tokio::time::timeout(STOP_WITHIN, child.wait()).await {
+    match tokio::time::timeout(StopGrace::ONE_MASTER.etcd, child.wait()).await {
         Ok(status) => status,
         Err(_elapsed) => {
             child.start_kill()?;

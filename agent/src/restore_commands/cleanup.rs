@@ -1,28 +1,26 @@
 //! `restore cleanup`: removes what restores that are over left on this master, the old data above all.
 
 use std::io::Write;
-use std::time::{Duration, Instant};
+use std::path::Path;
 
 use lifeboat_crds::order::RestoreId;
-use lifeboat_master::data_volume::new_data::find_old_data;
-use lifeboat_master::host::crashsafe;
+use lifeboat_master::data_volume::new_data::remove_old_data;
 use lifeboat_master::node::NodeArguments;
+use lifeboat_master::waits::{EXECUTOR_ANSWERS_WITHIN, wait_until};
 use lifeboat_restore::host_restores::HostRestoreError;
 use lifeboat_restore::host_restores::administrator::{DISMISS, write_administrator_request};
 use lifeboat_restore::host_restores::executor_files::ExecutorFiles;
+use lifeboat_restore::host_restores::kept_data::{find_ended_changes, find_kept_data};
 use lifeboat_restore::host_restores::launch::is_running;
-use lifeboat_restore::host_restores::local_status::{LocalRestoreStatus, cleanup_obstacle, local_restores};
+use lifeboat_restore::host_restores::local_status::{cleanup_obstacle, local_restores};
 use lifeboat_restore::host_restores::restore_host::discover_restore_host;
-
-const ENDS: Duration = Duration::from_secs(30);
-const LOOK: Duration = Duration::from_millis(200);
 
 /// Flags of `restore cleanup`.
 #[derive(Debug, clap::Args)]
 pub struct CleanupArguments {
     /// The restore whose old data is removed. Without it, the old data is only listed.
-    #[arg(long, value_name = "ID")]
-    restore: Option<RestoreId>,
+    #[arg(long, value_name = "ID", value_parser = parse_name)]
+    restore: Option<String>,
     /// The location of that restore is lost for good: stop trying to write this master's outcome there.
     #[arg(long, requires = "restore")]
     location_lost: bool,
@@ -34,35 +32,32 @@ pub struct CleanupArguments {
 pub async fn run(arguments: CleanupArguments, out: &mut (dyn Write + Send)) -> Result<(), HostRestoreError> {
     let CleanupArguments { restore, location_lost, site } = arguments;
     let site = discover_restore_host(site).await?;
-    let all = local_restores(&site)?;
-    let Some(id) = restore else {
-        let mut is_any = false;
-        for standing in all.iter().filter(|standing| standing.outcome.is_some()) {
-            let kept = site.place.directory(standing.restore_id.as_str());
-            for path in find_old_data(&kept) {
-                is_any = true;
-                writeln!(out, "restore {}: {}", standing.restore_id, path.display())?;
-            }
+    let Some(name) = restore else {
+        let kept = find_kept_data(&site.place)?;
+        for (name, path) in &kept {
+            writeln!(out, "restore {name}: {}", path.display())?;
         }
-        let words = if is_any {
-            "nothing was removed; pass --restore ID to remove the old data of one restore"
+        let words = if kept.is_empty() {
+            "no restore has left old data on this master"
         } else {
-            "no restore of all masters has left old data on this master; for restores from a file, see `lifeboat etcd \
-             restore --status`"
+            "nothing was removed; pass --restore ID to remove the old data of one restore"
         };
-        writeln!(out, "{words}")?;
-        return Ok(());
+        return Ok(writeln!(out, "{words}")?);
     };
-    let standing = all.iter().find(|standing| standing.restore_id == id);
-    if let Some(words) = cleanup_obstacle(standing, location_lost) {
-        return Err(HostRestoreError::Refused(format!("restore {id}: {words}")));
+    let refused = |words: &str| HostRestoreError::Refused(format!("restore {name}: {words}"));
+    if let Ok(id) = name.parse::<RestoreId>() {
+        let standing = local_restores(&site)?.into_iter().find(|standing| standing.restore_id == id);
+        if let Some(words) = cleanup_obstacle(standing.as_ref(), location_lost) {
+            return Err(refused(words));
+        }
+        dismiss(site.restore(&id).root()).await?;
+        ExecutorFiles::of(&site.node.state_dir, &id).forget()?;
     }
-    dismiss(standing).await?;
-    let kept = site.place.directory(id.as_str());
+    let ended = find_ended_changes(&site.place)?.into_iter().find(|(found, _)| *found == name);
+    let (_, area) = ended.ok_or_else(|| refused("it has not finished on this master, or never ran here"))?;
     // The order and the journal stay: by them this restore never runs here again.
-    find_old_data(&kept).iter().try_for_each(|path| crashsafe::remove_tree(path))?;
-    ExecutorFiles::of(&site.node.state_dir, &id).forget()?;
-    writeln!(out, "the data that restore {id} kept is removed")?;
+    remove_old_data(&area)?;
+    writeln!(out, "the data that restore {name} kept is removed")?;
     if location_lost {
         writeln!(
             out,
@@ -73,19 +68,24 @@ pub async fn run(arguments: CleanupArguments, out: &mut (dyn Write + Send)) -> R
     Ok(())
 }
 
-async fn dismiss(standing: Option<&LocalRestoreStatus>) -> Result<(), HostRestoreError> {
-    let Some(LocalRestoreStatus { directory, .. }) = standing.filter(|standing| standing.is_running) else {
-        return Ok(());
-    };
-    write_administrator_request(directory.root(), DISMISS)?;
-    let begun = Instant::now();
-    while is_running(directory)? {
-        if begun.elapsed() > ENDS {
-            return Err(HostRestoreError::GoesOn(
-                "the restore's executor has not stopped yet: repeat this command".to_owned(),
-            ));
-        }
-        tokio::time::sleep(LOOK).await;
+/// The name of a restore of all masters, or of another change: `restore-…`, `member-…`.
+fn parse_name(text: &str) -> Result<String, String> {
+    if !["restore-", "member-"].iter().any(|kind| text.starts_with(kind)) {
+        text.parse::<RestoreId>().map_err(|error| error.to_string())?;
     }
-    Ok(std::fs::remove_file(directory.root().join(DISMISS))?)
+    Ok(text.to_owned())
+}
+
+/// Ends the executor of a restore that is over, if one still runs.
+async fn dismiss(directory: &Path) -> Result<(), HostRestoreError> {
+    if !is_running(directory)? {
+        return Ok(());
+    }
+    write_administrator_request(directory, DISMISS)?;
+    if !wait_until(EXECUTOR_ANSWERS_WITHIN, || is_running(directory).map(|runs| !runs)).await? {
+        return Err(HostRestoreError::GoesOn(
+            "the restore's executor has not stopped yet: repeat this command".to_owned(),
+        ));
+    }
+    Ok(std::fs::remove_file(directory.join(DISMISS))?)
 }

@@ -3,25 +3,22 @@
 
 use std::io::Write;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use lifeboat_crds::NodeName;
 use lifeboat_crds::journal::JournalRecord;
 use lifeboat_crds::order::RestoreId;
-use lifeboat_executor::{JournalFile, SealedOrder, read_journal};
+use lifeboat_executor::SealedOrder;
+use lifeboat_master::data_volume::journal::JournalFile;
 use lifeboat_master::host::shell_words::shell_word;
 use lifeboat_master::node::NodeArguments;
+use lifeboat_master::waits::{EXECUTOR_ANSWERS_WITHIN, wait_until};
 use lifeboat_protocol::manual_decision::JournalJudgement;
-use lifeboat_protocol::{JournalSummary, MemberSet};
 use lifeboat_restore::host_restores::HostRestoreError;
 use lifeboat_restore::host_restores::administrator::{self, SURRENDER};
 use lifeboat_restore::host_restores::launch::is_running;
 use lifeboat_restore::host_restores::local_status::{LocalRestoreStatus, only_open};
 use lifeboat_restore::host_restores::manual_decision::ManualDecision;
 use lifeboat_restore::host_restores::restore_host::{RestoreHost, discover_restore_host};
-
-const HANDS_OVER: Duration = Duration::from_secs(30);
-const LOOK: Duration = Duration::from_millis(200);
 
 /// Flags of `restore decide`.
 #[derive(Debug, clap::Args)]
@@ -95,22 +92,16 @@ pub async fn run(arguments: DecideArguments, out: &mut (dyn Write + Send)) -> Re
 }
 
 fn words_of(judgement: &JournalJudgement, sealed: &SealedOrder) -> String {
-    let names = |seats: &MemberSet| {
-        let members = (0..).zip(&sealed.order.members);
-        members.fold(seats.to_string(), |words, (seat, member): (usize, _)| {
-            words.replace(&format!("#{seat}"), member.node_name.as_str())
-        })
-    };
     match judgement {
         JournalJudgement::Missing(seats) => format!(
             "the journals of {} are missing: run `lifeboat restore decide --surrender` there, copy the journal that \
              it names to this master, and pass --journal NODE=FILE for each",
-            names(seats)
+            sealed.name_members(seats)
         ),
         JournalJudgement::NotSurrendered(seats) => format!(
             "{} may still write a decision: run `lifeboat restore decide --surrender` there first, and copy the \
              journal after that",
-            names(seats)
+            sealed.name_members(seats)
         ),
         JournalJudgement::Contradiction => "one journal shows that the restore was committed, another that it was \
                                             rolled back: do not start etcd or the API server on any master; see \
@@ -128,23 +119,18 @@ async fn hand_over(
 ) -> Result<(), HostRestoreError> {
     let directory = &standing.directory;
     let journal = directory.journal();
-    if is_running(directory)? {
+    let is_surrendered = || directory.summary().map(|summary| summary.is_some_and(|summary| summary.surrendered));
+    if is_running(directory.root())? {
         administrator::write_administrator_request(directory.root(), SURRENDER)?;
-        let begun = std::time::Instant::now();
-        while !ledger(&journal)?.is_some_and(|ledger| ledger.surrendered) {
-            if begun.elapsed() > HANDS_OVER {
-                return Err(HostRestoreError::GoesOn(
-                    "the executor has not surrendered its journal yet: it does so only once it is IN DOUBT; see \
-                     `lifeboat restore status`"
-                        .to_owned(),
-                ));
-            }
-            tokio::time::sleep(LOOK).await;
+        if !wait_until(EXECUTOR_ANSWERS_WITHIN, is_surrendered).await? {
+            return Err(HostRestoreError::GoesOn(
+                "the executor has not surrendered its journal yet: it does so only once it is IN DOUBT; see `lifeboat \
+                 restore status`"
+                    .to_owned(),
+            ));
         }
-    } else if !ledger(&journal)?.is_some_and(|ledger| ledger.surrendered) {
-        let mut file = JournalFile::open(&journal, &directory.lock())?;
-        let elapsed = JournalSummary::sum(file.entries()).elapsed;
-        file.append(JournalRecord::Surrendered, elapsed)?;
+    } else if !is_surrendered()? {
+        JournalFile::open(directory.root())?.append(JournalRecord::Surrendered)?;
     }
     writeln!(
         out,
@@ -155,8 +141,4 @@ async fn hand_over(
         shell_word(&site.name.0)
     )?;
     Ok(())
-}
-
-fn ledger(journal: &std::path::Path) -> Result<Option<JournalSummary>, HostRestoreError> {
-    Ok(read_journal(journal)?.and_then(Result::ok).map(|journal| JournalSummary::from(&journal)))
 }

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use lifeboat_crds::mark::Outcome;
 use lifeboat_crds::order::RestoreId;
+use lifeboat_master::waits::LOOK_OFTEN;
 use lifeboat_restore::host_restores::HostRestoreError;
-use lifeboat_restore::host_restores::administrator::ExecutorProgress;
 use lifeboat_restore::host_restores::launch::{is_running, log_of};
 use lifeboat_restore::host_restores::local_status::read_local_status;
+use lifeboat_restore::host_restores::progress::ExecutorProgress;
 use lifeboat_restore::host_restores::restore_host::RestoreHost;
 use tokio_util::sync::CancellationToken;
 
-const LOOK: Duration = Duration::from_millis(200);
 /// An executor that was just asked for may need so long to take its lock.
 const STARTS: Duration = Duration::from_secs(10);
 
@@ -52,7 +52,7 @@ pub async fn follow_restore(
             }
             None => {}
         }
-        away = if is_running(&directory)? { Duration::ZERO } else { away + LOOK };
+        away = if is_running(directory.root())? { Duration::ZERO } else { away + LOOK_OFTEN };
         if away > STARTS {
             return Err(HostRestoreError::Failed(format!(
                 "this master has stopped working on the restore. For its log see {}. Continue with `lifeboat restore \
@@ -67,7 +67,7 @@ pub async fn follow_restore(
                      with `lifeboat restore cancel`".to_owned(),
                 ));
             }
-            () = tokio::time::sleep(LOOK) => {}
+            () = tokio::time::sleep(LOOK_OFTEN) => {}
         }
     }
 }

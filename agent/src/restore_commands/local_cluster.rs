@@ -3,11 +3,9 @@
 
 use std::path::PathBuf;
 
-use lifeboat_crds::journal::Journal;
 use lifeboat_crds::order::EtcdClusterId;
-use lifeboat_executor::{RestoreDirectory, find_restores, read_journal};
+use lifeboat_executor::{RestoreDirectory, find_restores};
 use lifeboat_master::data_volume::identity::read_cluster_uids;
-use lifeboat_protocol::JournalSummary;
 use lifeboat_restore::host_restores::restore_host::RestoreHost;
 
 use crate::etcd_commands::fetch_cluster_uid;
@@ -38,7 +36,6 @@ pub(super) async fn cluster_uids_of(site: &RestoreHost, serves: bool, placed: Et
 
 /// The cluster whose backup a restore put in place, if what it served then is what lies here now.
 fn restored_cluster(directory: &RestoreDirectory, placed: EtcdClusterId) -> Option<String> {
-    let Ok(Some(Ok(Journal::Entries { entries, good: _ }))) = read_journal(&directory.journal()) else { return None };
-    let served = JournalSummary::sum(&entries).served?;
+    let served = directory.summary().ok()??.served?;
     (served.cluster_id == placed).then(|| directory.read_order_alone().ok()).flatten().map(|order| order.backup.cluster)
 }

@@ -1,7 +1,6 @@
 //! `restore run`: the executor of one restore on this master. Started by a unit, or by `start` and `join`.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use lifeboat_archives::archive::progress::TaskProgress;
@@ -11,25 +10,18 @@ use lifeboat_archives::keyring::Keyring;
 use lifeboat_crds::backup::safety_name;
 use lifeboat_crds::manifest::ManifestObject;
 use lifeboat_crds::mark::Outcome;
-use lifeboat_crds::order::{Order, RestoreId};
+use lifeboat_crds::order::RestoreId;
 use lifeboat_crds::{BackupId, Reason};
-use lifeboat_executor::{ExecutorExit, HostControlError, RestoreDirectory, RestoreExecutor, SealedOrder};
+use lifeboat_executor::{ExecutorExit, RestoreDirectory, RestoreExecutor, SealedOrder};
 use lifeboat_master::control_plane::processes;
-use lifeboat_master::control_plane::services::ServiceManager;
 use lifeboat_master::data_volume::new_data::name_old_data;
-use lifeboat_master::host::tools::EtcdMinorVersion;
 use lifeboat_master::node::{LocalMaster, NodeArguments};
+use lifeboat_master::runtime::error::HostControlError;
+use lifeboat_master::waits::LOOK_AGAIN;
 use lifeboat_process::logging::{LogArguments, start_logging};
 use lifeboat_protocol::ProtocolPhase;
-use lifeboat_restore::data_trees::DataTrees;
-use lifeboat_restore::host_control::hold::ServiceHold;
-use lifeboat_restore::host_control::kublr::KublrRuntime;
 use lifeboat_restore::host_control::master::{MasterHostControl, SafetyBackupTaker};
-use lifeboat_restore::host_control::programs::ProgramFinder;
-use lifeboat_restore::host_control::runtime::ControlPlaneRuntime;
 use lifeboat_restore::host_control::staging::BackupSource;
-use lifeboat_restore::host_control::start_turn::StartTurn;
-use lifeboat_restore::host_control::static_pods::StaticPodRuntime;
 use lifeboat_restore::host_restores::HostRestoreError;
 use lifeboat_restore::host_restores::administrator::{DISMISS, HostAdministratorChannel};
 use lifeboat_restore::host_restores::executor_files::ExecutorFiles;
@@ -41,16 +33,14 @@ use tokio_util::sync::CancellationToken;
 
 use crate::etcd_commands::{BackupLocationArguments, CommandError, upload_backup};
 
-const LOOK: Duration = Duration::from_secs(1);
-
-/// Flags of `restore run`.
+/// Flags of `restore run` and `restore run-member`.
 #[derive(Debug, clap::Args)]
 pub struct RestoreRunArguments {
-    /// ID of a restore that this master has joined.
+    /// ID of a restore that this master has joined, or of a re-initialisation that was started on it.
     #[arg(long, value_name = "ID")]
-    restore: RestoreId,
+    pub(super) restore: RestoreId,
     #[command(flatten)]
-    site: NodeArguments,
+    pub(super) site: NodeArguments,
 }
 
 /// After an error the journal cannot be used any more in this process: start it again.
@@ -77,9 +67,9 @@ pub async fn run(arguments: RestoreRunArguments, cancel: &CancellationToken) -> 
         None => Arc::clone(&store),
     };
     let sealed = directory.read(&site.name)?;
-    let machine = machine(&site, &sealed, source, &reach).await?;
-    let humans = HostAdministratorChannel::of(&directory, sealed.clone(), site.name.clone());
-    let executor = RestoreExecutor::open(&site.lifeboat(), &id, &site.name, store, (machine, humans))?;
+    let master = host_control(&site, &sealed, source, &reach).await?;
+    let administrator = HostAdministratorChannel::of(&directory, sealed.clone(), site.name.clone());
+    let executor = RestoreExecutor::open(&site.lifeboat(), &id, &site.name, store, (master, administrator))?;
     hold_after_a_boot(&site, &directory, executor.phase())?;
     notify_ready();
     let ended = tokio::select! {
@@ -103,13 +93,13 @@ pub async fn run(arguments: RestoreRunArguments, cancel: &CancellationToken) -> 
 async fn until_dismissed(directory: &RestoreDirectory, id: &RestoreId) {
     let is_over = || read_local_status(directory, id).is_ok_and(|standing| standing.outcome.is_some());
     while !(directory.root().join(DISMISS).exists() && is_over()) {
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(LOOK_AGAIN).await;
     }
 }
 
-pub async fn launch_here(arguments: RestoreRunArguments) -> Result<(), HostRestoreError> {
+pub async fn launch_here(arguments: RestoreRunArguments, kind: ExecutorKind) -> Result<(), HostRestoreError> {
     let RestoreRunArguments { restore, site } = arguments;
-    launch_executor(&discover_restore_host(site).await?, ExecutorKind::Restore, &restore).await
+    launch_executor(&discover_restore_host(site).await?, kind, &restore).await
 }
 
 /// An etcd that was started alone must not come back by itself after a boot: meanwhile the others may have put the old
@@ -138,13 +128,12 @@ fn hold_after_a_boot(
     if runs { Ok(()) } else { Ok(site.pods(directory).hold()?) }
 }
 
-async fn machine(
+async fn host_control(
     site: &RestoreHost,
     sealed: &SealedOrder,
     store: Arc<dyn ObjectStore>,
     reach: &ExecutorFiles,
 ) -> Result<MasterHostControl, HostRestoreError> {
-    let trees = DataTrees::new(site.place.clone(), sealed.order.restore_id.as_str());
     // Without them nothing is staged, and all give up: better than an executor that never begins.
     let identities = read_identities(reach.identity().as_deref()).unwrap_or_else(|error| {
         tracing::warn!(%error, "the private key (age identity) of the backup cannot be used, so this master cannot \
@@ -164,64 +153,7 @@ async fn machine(
             location: BackupLocationArguments::of(reach.location(), sealed.order.cluster.clone()),
         })
     });
-    let programs = ProgramFinder { directories: trees.directories(), api_server: site.node.api_server() };
-    Ok(MasterHostControl {
-        order: sealed.order.clone(),
-        trees,
-        keeper: keeper(site, &sealed.order, &programs, supply.server)?,
-        programs,
-        client: site.node.client().await?,
-        quota: site.node.discovery().quota,
-        registry: site.node.discovery().registry(),
-        supply,
-        safety,
-        told: None,
-        hearing: None,
-        silence: String::new(),
-        has_run: false,
-        falls: 0,
-    })
-}
-
-fn keeper(
-    site: &RestoreHost,
-    order: &Order,
-    programs: &ProgramFinder,
-    server: Option<EtcdMinorVersion>,
-) -> Result<Box<dyn ControlPlaneRuntime>, HostRestoreError> {
-    let directory = site.restore(&order.restore_id);
-    let pods = site.pods(&directory);
-    if let Some(copies) = site.copies.as_ref().filter(|_| !pods.is_saved()) {
-        pods.adopt(copies)?;
-    }
-    let own = &site.place.own.name;
-    let turn = StartTurn::of(order, own, site.node.tls().cloned());
-    let (programs, restore) = (programs.clone(), directory.root().to_owned());
-    if site.has_static_pods() {
-        return Ok(Box::new(StaticPodRuntime {
-            pods,
-            services: ServiceManager::find(),
-            programs,
-            turn,
-            restore,
-            database: site.place.database(),
-            quota: site.node.discovery().quota,
-        }));
-    }
-    let planned = order.members.iter().find(|member| member.name == *own);
-    Ok(Box::new(KublrRuntime {
-        pods,
-        names: site.given.kublr_services().to_owned(),
-        hold: ServiceHold::of(&site.lifeboat()),
-        programs,
-        turn,
-        restore,
-        place: site.place.clone(),
-        peer_urls: order.members.iter().map(|member| member.peer_url.clone()).collect(),
-        tools_dir: site.node.tools_dir.clone(),
-        server: server.or_else(|| EtcdMinorVersion::of_version(&planned?.version)),
-        alone: None,
-    }))
+    MasterHostControl::new(site, sealed.order.clone(), supply, safety).await
 }
 
 /// Whether the same would be said to every further try: all masters wait for this one. Other refusals of etcd count

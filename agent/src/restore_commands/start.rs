@@ -21,6 +21,7 @@ use lifeboat_decisions::restore::safety_backup_finding;
 use lifeboat_executor::StartedRestore;
 use lifeboat_master::data_volume::layout::MemberAddress;
 use lifeboat_master::node::NodeArguments;
+use lifeboat_master::runtime::start_turn::is_listening;
 use lifeboat_restore::cluster::begin::{ExecutorInputs, start_executor};
 use lifeboat_restore::cluster::code::JoinCode;
 use lifeboat_restore::cluster::findings::{RequestForm, refused_safety};
@@ -31,7 +32,6 @@ use lifeboat_restore::cluster::plan::{
 use lifeboat_restore::cluster::request::request_of_host;
 use lifeboat_restore::cluster::safety::{find_refusal_of_etcd, find_refusal_of_location};
 use lifeboat_restore::cluster::sealing::{check_can_take_part, check_peer_url, check_store_can_coordinate, seal_here};
-use lifeboat_restore::host_control::start_turn::is_listening;
 use lifeboat_restore::host_restores::HostRestoreError;
 use lifeboat_restore::host_restores::executor_files::read_identity;
 use lifeboat_restore::host_restores::local_status::find_open;

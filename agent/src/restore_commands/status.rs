@@ -3,12 +3,12 @@
 use std::fmt::Write as _;
 use std::io::Write;
 
-use lifeboat_master::data_volume::new_data::find_old_data;
 use lifeboat_master::host::guard_directory::GuardDirectory;
 use lifeboat_master::node::NodeArguments;
 use lifeboat_restore::host_restores::HostRestoreError;
-use lifeboat_restore::host_restores::administrator::ExecutorProgress;
+use lifeboat_restore::host_restores::kept_data::find_kept_data;
 use lifeboat_restore::host_restores::local_status::{LocalRestoreStatus, local_restores};
+use lifeboat_restore::host_restores::progress::ExecutorProgress;
 use lifeboat_restore::host_restores::restore_host::discover_restore_host;
 
 use crate::etcd_commands::{OutputFormat, print_report};
@@ -64,11 +64,6 @@ pub async fn run(arguments: RestoreStatusArguments, out: &mut (dyn Write + Send)
         if let Some(after_start) = after_start {
             let _ = writeln!(words, "  etcd:    {after_start}");
         }
-        if outcome.is_some() {
-            for path in find_old_data(&site.place.directory(restore_id.as_str())) {
-                let _ = writeln!(words, "  kept:    {} (`lifeboat restore cleanup` removes it)", path.display());
-            }
-        }
         match (outcome.is_none(), owes, is_running) {
             (true, _, false) => words.push_str(
                 "  NO EXECUTOR RUNS: start it with `lifeboat restore join --location FILE`; add --identity KEYFILE if \
@@ -87,7 +82,12 @@ pub async fn run(arguments: RestoreStatusArguments, out: &mut (dyn Write + Send)
             (true, _, true) | (false, false, _) => {}
         }
     }
-    if all.is_empty() {
+    // What cannot be read of other changes must not hide how these stand.
+    let kept = find_kept_data(&site.place).unwrap_or_default();
+    for (name, path) in &kept {
+        let _ = writeln!(words, "kept: {} (`lifeboat restore cleanup --restore {name}` removes it)", path.display());
+    }
+    if all.is_empty() && kept.is_empty() {
         words.push_str("this master has taken part in no restore\n");
     }
     Ok(print_report(out, output, &words, &all)?)

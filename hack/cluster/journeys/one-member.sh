@@ -10,17 +10,14 @@ trap 'sees master-1 master-1' EXIT
 sees master-1 master-0
 before=$(member)
 within master-1 sh -c 'rm -rf /var/lib/etcd/member/snap/db /var/lib/etcd/member/wal; pkill -KILL -x etcd'
-k create --filename - > /dev/null <<YAML
-{"apiVersion": "etcd.lifeboat.dev/v1alpha1", "kind": "EtcdRestore", "metadata": {"name": "$name"}, "spec": {"member": {"nodeName": "master-1"}}}
-YAML
-PAUSE=1 eventually 120 "a plan" is_true "$name" PlanReady
+ask_for_member "$name" master-1
 approve "$name"
 ended "$name" 240 Restored
 after=$(member)
 [ "$after" != "$before" ] || fail "the member still has ID $before"
 all_ready
 within master-1 grep -q -- --initial-cluster-state=existing /etc/kubernetes/manifests/etcd.yaml || fail "its manifest would begin a new cluster"
-left() { within master-1 sh -c 'ls /etc/systemd/system | grep lifeboat-member; ls -d /var/lib/etcd/lifeboat/member/*/old' 2> /dev/null; }
+left() { within master-1 sh -c 'ls /etc/systemd/system | grep lifeboat-member; ls -d /var/lib/etcd/lifeboat/member-*/old' 2> /dev/null; }
 is_clean() { [ -z "$(left)" ]; }
 eventually 30 "nothing to be left of it: $(left)" is_clean
 next=$(unique next)

@@ -24,7 +24,7 @@ mod versions;
 pub mod workers;
 
 pub use composing::compose_plan;
-pub use findings::{PlanAuthor, PlanInput, near_quota_warning, room_needed, safety_backup_finding};
+pub use findings::{PlanAuthor, PlanInput, near_quota_warning, safety_backup_finding};
 pub use lifetime::{has_ended, pinned_backup};
 pub use source::is_candidate;
 

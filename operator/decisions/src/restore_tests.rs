@@ -365,7 +365,7 @@ fn a_restore_is_planned_approved_ordered_and_told_of() {
     assert_eq!(plan.data_loss.unwrap().revisions, 3_456);
     assert_eq!(plan.warnings.len(), 1, "{:?}", plan.warnings);
     assert_eq!(plan.backup.unwrap().content_hash, "cc");
-    assert_eq!(plan.disk_needed.unwrap().to_string(), "2611Mi");
+    assert_eq!(plan.disk_needed.unwrap().to_string(), "2036Mi");
     // Time alone changes nothing.
     assert!(world.step(3_000).is_empty());
     let shown = world.object();
@@ -1039,7 +1039,7 @@ fn each_finding_of_the_operator_is_told_by_its_kind() {
         ("VersionMismatch", "version of etcd on m3 is not known", |world| {
             world.members[2] = master("m3", json!({"version": null}));
         }),
-        ("NoRoom", "m3: etcd's data volume needs 2611Mi", |world| {
+        ("NoRoom", "m3: etcd's data volume needs 2036Mi", |world| {
             world.members[2] = master("m3", json!({"freeBytes": {"dataDir": 2_000_000_000}}));
         }),
         ("CannotCoordinate", "is ReadOnly", |world| {

@@ -3,9 +3,9 @@
 use jiff::SignedDuration;
 use k8s_openapi::api::apps::v1::DaemonSet;
 use k8s_openapi::api::core::v1::{ContainerStatus, Node, Pod};
+use lifeboat_crds::order::room_needed;
 use lifeboat_crds::{EtcdMember, Quantity, Reason};
 use lifeboat_decisions::conditions::human_duration;
-use lifeboat_decisions::restore::room_needed;
 use lifeboat_decisions::{LARGEST_SKEW, SILENCE};
 
 use super::{CheckArea, HealthCheck, ObjectHealth, listed, seen, standing};
@@ -158,15 +158,15 @@ fn quota(member: &EtcdMember) -> Option<HealthCheck> {
 /// As plans of restores count it.
 fn room_for_restore(member: &EtcdMember) -> Option<HealthCheck> {
     let facts = &member.status.as_ref()?.facts;
-    let (size, free) = (facts.db_size_bytes?, facts.free_bytes.as_ref()?.data_dir?);
+    let sizes = [facts.db_size_bytes?, facts.free_bytes.as_ref()?.data_dir?];
+    let [size, free] = sizes.map(|bytes| u64::try_from(bytes).unwrap_or(0));
     let needed = room_needed(size);
-    let shown = |bytes: i64| Quantity::human(u64::try_from(bytes).unwrap_or(0));
     let directory = facts.data_dir.as_deref().unwrap_or("etcd's data directory");
     let finding = format!(
         "{}: {} are free where {directory} lies, and a restore of a database of this size needs {}",
         name_of(member),
-        shown(free),
-        shown(needed)
+        Quantity::human(free),
+        Quantity::human(needed)
     );
     (free < needed)
         .then(|| HealthCheck::notice(CheckArea::Room, finding).cured_by("make room there before you need a restore"))

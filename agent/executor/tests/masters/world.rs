@@ -13,9 +13,10 @@ use lifeboat_crds::mark::{Outcome, ServedFacts};
 use lifeboat_crds::order::{EtcdClusterId, Order, OrderDigest, OrderedMember, RestoreId};
 use lifeboat_crds::signing::{KnownKeys, SigningKey};
 use lifeboat_executor::{
-    AdministratorChannel, ExecutorExit, ExecutorNotice, HostControl, HostControlError, KnownRestoreKeys, NodeData,
-    OrderDraft, RestoreExecutor, SealOutcome, seal_newest, start_restore,
+    AdministratorChannel, ExecutorExit, ExecutorNotice, HostControl, KnownRestoreKeys, NodeData, OrderDraft,
+    RestoreExecutor, SealOutcome, seal_newest, start_restore,
 };
+use lifeboat_master::runtime::error::HostControlError;
 use lifeboat_protocol::next_step::{DataSide, Effect, ExchangedTree};
 use lifeboat_protocol::observed::{
     AdministratorRequests, ControlPlane, DatabaseLocks, EtcdState, HostState, PlacedTree, PlacedTrees, StagingState,
@@ -483,7 +484,7 @@ impl AdministratorChannel for SimulatedHostControl {
 /// The phase that a journal on a disk tells.
 pub fn phase_on(lifeboat: &Path, id: &RestoreId) -> ProtocolPhase {
     let path = lifeboat.join(id.as_str()).join("journal");
-    let journal = lifeboat_executor::read_journal(&path).unwrap().unwrap().unwrap();
+    let journal = lifeboat_master::data_volume::journal::read_journal(&path).unwrap().unwrap().unwrap();
     let lifeboat_crds::journal::Journal::Entries { entries, good: _ } = journal else { panic!("another version") };
     JournalSummary::sum(&entries).phase()
 }

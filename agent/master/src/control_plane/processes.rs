@@ -17,8 +17,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use super::pods::{CLIENTS, ETCD};
 use crate::data_volume::exclusive_access::find_listening_address;
 use crate::host::open_files::FileSet;
-
-const LOOK_AGAIN: Duration = Duration::from_millis(50);
+use crate::waits::LOOK_OFTEN;
 
 /// A process that is killed ends at once, unless a disk holds it.
 const KILLED_WITHIN: Duration = Duration::from_secs(15);
@@ -114,7 +113,7 @@ pub fn end_processes(
         if begun.elapsed() > patience + KILLED_WITHIN {
             return Err(format!("process {} ({}) does not exit", first.id, first.program));
         }
-        std::thread::sleep(LOOK_AGAIN);
+        std::thread::sleep(LOOK_OFTEN / 2);
     }
 }
 

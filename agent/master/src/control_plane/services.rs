@@ -5,11 +5,11 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
-use lifeboat_executor::HostControlError;
 use tokio::process::Command;
 
 use super::units::{KublrUnits, find_units};
 use crate::host::enter::on_host;
+use crate::runtime::error::{HostControlError, permanent_error, transient_error};
 
 /// Where units of administrators lie.
 pub const UNITS: &str = "/etc/systemd/system";
@@ -58,9 +58,7 @@ pub async fn systemctl_on_host(arguments: &[&str]) -> io::Result<String> {
 
 pub async fn fetch_units(names: &str) -> Result<KublrUnits, HostControlError> {
     let listing = ["list-unit-files", "--type=service,socket", "--no-legend", "--no-pager"];
-    let listed = ask_systemctl(&listing).await;
-    let listed = listed.map_err(|error| HostControlError { words: error.to_string(), is_permanent: false })?;
-    find_units(&listed, names).map_err(|words| HostControlError { words, is_permanent: true })
+    find_units(&ask_systemctl(&listing).await.map_err(transient_error)?, names).map_err(permanent_error)
 }
 
 async fn run(mut command: Command, arguments: &[&str]) -> io::Result<String> {

@@ -28,6 +28,15 @@ pub fn inode_number(path: &Path) -> Result<Option<u64>, DataVolumeError> {
     }
 }
 
+/// The names in a directory, sorted; none where it is not there.
+pub fn read_names(directory: &Path) -> Result<Vec<String>, DataVolumeError> {
+    let read = || std::fs::read_dir(directory)?.map(|entry| Ok(entry?.file_name())).collect::<io::Result<Vec<_>>>();
+    let names = none_if_missing(read()).map_err(DataVolumeError::disk("read", directory))?.unwrap_or_default();
+    let mut names: Vec<String> = names.into_iter().filter_map(|name| name.into_string().ok()).collect();
+    names.sort();
+    Ok(names)
+}
+
 /// Renames, and sees to it that a power cut cannot undo half of it.
 pub fn rename_durably(from: &Path, to: &Path, flags: RenameFlags) -> Result<(), DataVolumeError> {
     renameat_with(CWD, from, CWD, to, flags)

@@ -13,8 +13,10 @@ pub enum DataVolumeError {
     Write(#[from] FileWriteError),
     #[error("{path} is not a journal of this version of lifeboat: {words}", path = .path.display())]
     BadJournal { path: PathBuf, words: String },
-    #[error("{path} has {available} bytes free and needs {needed}: make room, nothing was changed. `lifeboat etcd \
-         restore --status` lists the old data of earlier restores, which you may remove if you no longer need it",
+    #[error("{path}: {words}", path = .path.display())]
+    UnusableJournal { path: PathBuf, words: String },
+    #[error("{path} has {available} bytes free and needs {needed}: make room, nothing was changed. `lifeboat \
+         restore cleanup` lists the old data of earlier restores, and removes what you no longer need",
              path = .path.display())]
     NoSpace { path: PathBuf, available: u64, needed: u64 },
     #[error("{0}")]
@@ -32,7 +34,7 @@ impl DataVolumeError {
     pub const fn is_refusal(&self) -> bool {
         match self {
             Self::BadJournal { .. } | Self::NoSpace { .. } | Self::InUse(_) | Self::Layout(_) => true,
-            Self::Disk { .. } | Self::Write(_) => false,
+            Self::Disk { .. } | Self::Write(_) | Self::UnusableJournal { .. } => false,
         }
     }
 }

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::error::DataVolumeError;
-use super::layout::EtcdDirectories;
+use super::layout::{EtcdDirectories, PRIVATE};
 use crate::host::crashsafe;
 use crate::host::open_files::FileSet;
 use crate::host::optional_file::none_if_missing;
@@ -22,33 +22,37 @@ const LOCK_LINGERS: Duration = Duration::from_millis(200);
 
 #[derive(Debug)]
 #[must_use = "dropping the lock lets others in"]
-pub struct DatabaseLock {
+pub struct FileLock {
     /// The kernel ties the lock to it.
     _file: File,
 }
 
-pub fn lock_node(place: &EtcdDirectories) -> Result<DatabaseLock, DataVolumeError> {
+pub fn lock_node(place: &EtcdDirectories) -> Result<FileLock, DataVolumeError> {
     crashsafe::make_directory(&place.own_directory(), 0o700)?;
-    let path = place.lock();
-    let opened = OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(0o600).open(&path);
-    let file = opened.map_err(DataVolumeError::disk("opened", &path))?;
-    crashsafe::inherit_owner(&file, &path)?;
-    try_lock(file, &path, "another lifeboat process is working on this master's etcd data; wait for it")
+    lock_file(&place.lock(), "another lifeboat process is working on this master's etcd data; wait for it")
+}
+
+/// Locks a file that is there for nothing else. `words` say who has it otherwise.
+pub fn lock_file(path: &Path, words: &str) -> Result<FileLock, DataVolumeError> {
+    let opened = OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(PRIVATE).open(path);
+    let file = opened.map_err(DataVolumeError::disk("opened", path))?;
+    crashsafe::inherit_owner(&file, path)?;
+    try_lock(file, path, words)
 }
 
 /// Takes the lock that etcd holds on its database while it runs; nothing where there is no database.
-pub fn lock_database(path: &Path) -> Result<Option<DatabaseLock>, DataVolumeError> {
+pub fn lock_database(path: &Path) -> Result<Option<FileLock>, DataVolumeError> {
     // For writing: a lock on a file of a network file system wants that.
     let file = none_if_missing(OpenOptions::new().read(true).write(true).open(path));
     let file = file.map_err(DataVolumeError::disk("opened", path))?;
     file.map(|file| try_lock(file, path, "etcd runs on this data: stop it first")).transpose()
 }
 
-fn try_lock(file: File, path: &Path, words: &str) -> Result<DatabaseLock, DataVolumeError> {
+fn try_lock(file: File, path: &Path, words: &str) -> Result<FileLock, DataVolumeError> {
     let begun = Instant::now();
     loop {
         match file.try_lock() {
-            Ok(()) => return Ok(DatabaseLock { _file: file }),
+            Ok(()) => return Ok(FileLock { _file: file }),
             Err(TryLockError::WouldBlock) if begun.elapsed() < LOCK_LINGERS => std::thread::sleep(LOCK_LINGERS / 20),
             Err(TryLockError::WouldBlock) => {
                 return Err(DataVolumeError::InUse(format!("{} is locked: {words}", path.display())));

@@ -129,6 +129,16 @@ pub fn wal_in(data_dir: &Path, wal_dir: Option<&Path>) -> PathBuf {
     wal_dir.map_or_else(|| member_in(data_dir).join("wal"), Path::to_owned)
 }
 
+/// The journal in the directory of a change of etcd's data.
+pub fn journal_in(directory: &Path) -> PathBuf {
+    directory.join("journal")
+}
+
+/// What the one executor of that change holds.
+pub fn executor_lock_in(directory: &Path) -> PathBuf {
+    directory.join("executor.lock")
+}
+
 pub fn result_in(volume: &Path) -> PathBuf {
     volume.join("restore-result")
 }
@@ -151,6 +161,7 @@ impl FileRestoreId {
     }
 }
 
+/// `lifeboat/<id>`: where one change of etcd's data keeps its journal, the new data and the old.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StagingArea {
     pub root: PathBuf,
@@ -165,7 +176,7 @@ pub struct StagingArea {
 
 impl StagingArea {
     pub fn journal(&self) -> PathBuf {
-        self.root.join("journal")
+        journal_in(&self.root)
     }
 
     /// The journal of a restore from a file that is over. Not under the name of one under way: a supervisor of release
@@ -174,7 +185,8 @@ impl StagingArea {
         self.root.join("journal.ended")
     }
 
-    /// Says that the staged data is whole and equal to its backup, by the inode of its `member`.
+    /// Says that the staged data is whole and equal to its backup, by the inode of its `member`. For a member that
+    /// leaves: that the others' data was proven, where there was no room to keep a snapshot of it.
     pub fn proven(&self) -> PathBuf {
         self.root.join("proven")
     }
@@ -191,6 +203,11 @@ impl StagingArea {
     /// The snapshot that the new data is made from, where it is downloaded first; gone once that is made.
     pub fn snapshot(&self) -> PathBuf {
         self.root.join("snapshot.db")
+    }
+
+    /// A snapshot of the cluster, taken before this member left it.
+    pub fn snapshot_before(&self) -> PathBuf {
+        self.root.join("before.db")
     }
 
     pub fn old(&self) -> PathBuf {

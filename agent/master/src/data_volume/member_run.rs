@@ -1,26 +1,29 @@
 //! The directory of one run in the data volume: who asked, the journal, copies of the manifests, the old data, how it
 //! ended. Blocking I/O.
 
-use std::io;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use jiff::Timestamp;
-use lifeboat_crds::journal::{JOURNAL_FORMAT, Journal, JournalEntry, JournalError, MemberRecord, encode};
+use lifeboat_crds::journal::{Journal, MemberRecord};
 use lifeboat_crds::mark::Outcome;
 use lifeboat_crds::order::RestoreId;
 use lifeboat_crds::restore::MemberEnd;
-use lifeboat_executor::read_journal;
 use lifeboat_protocol::member::MemberJournalSummary;
+use rustix::fs::RenameFlags;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::directories::{read_names, rename_durably};
 use super::error::DataVolumeError;
-use super::layout::{EtcdDirectories, PRIVATE};
-use crate::host::crashsafe::{self, sync_directory};
-use crate::host::optional_file::{none_if_missing, read_json};
+use super::journal::{begin_journal, read_journal, summarize};
+use super::layout::{EtcdDirectories, PRIVATE, StagingArea, journal_in};
+use crate::host::crashsafe;
+use crate::host::optional_file::read_json;
 
-const RUNS: &str = "member";
+const PREFIX: &str = "member-";
+const RELEASED_RUNS: &str = "member";
+const ASKED: &str = "asked.json";
 /// The namespace of runs that were begun on the master.
 pub const HOST: &str = "host";
 const MAKING: &str = ".making-";
@@ -56,41 +59,28 @@ impl MemberRunRequest {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberRunDirectory {
+    id: RestoreId,
     root: PathBuf,
 }
 
 impl MemberRunDirectory {
+    /// `lifeboat/member-<id>`. A run that release 0.1 began stays where that said, and its executor may still work.
     pub fn of(lifeboat: &Path, id: &RestoreId) -> Self {
-        Self { root: lifeboat.join(RUNS).join(id.as_str()) }
+        let released = lifeboat.join(RELEASED_RUNS).join(id.as_str());
+        Self { id: id.clone(), root: if released.exists() { released } else { lifeboat.join(name_of(id)) } }
+    }
+
+    pub const fn id(&self) -> &RestoreId {
+        &self.id
     }
 
     pub fn root(&self) -> &Path {
         &self.root
     }
 
-    pub fn journal(&self) -> PathBuf {
-        self.root.join("journal")
-    }
-
-    pub fn lock(&self) -> PathBuf {
-        self.root.join("executor.lock")
-    }
-
-    pub fn old(&self) -> PathBuf {
-        self.root.join("old")
-    }
-
-    pub fn snapshot(&self) -> PathBuf {
-        self.root.join("before.db")
-    }
-
-    /// Exists where the others' data was proven and there was no room to keep a snapshot of it.
-    pub fn proven(&self) -> PathBuf {
-        self.root.join("proven")
-    }
-
-    pub fn why(&self) -> PathBuf {
-        self.root.join("why")
+    /// Where it keeps the member's old data.
+    pub fn staging_area(&self, place: &EtcdDirectories) -> StagingArea {
+        StagingArea { root: self.root.clone(), ..place.directory(self.id.as_str()) }
     }
 
     fn given(&self) -> PathBuf {
@@ -111,30 +101,22 @@ impl MemberRunDirectory {
         Ok(crashsafe::replace_file(&self.void(), b"", PRIVATE)?)
     }
 
-    fn asked_file(&self) -> PathBuf {
-        self.root.join("asked.json")
-    }
-
     fn end_file(&self) -> PathBuf {
         self.root.join("end.json")
     }
 
     /// Makes the directory whole, or not at all: from then on the run is under way, as far as `records` say.
     pub fn make(&self, asked: &MemberRunRequest, records: &[MemberRecord]) -> Result<(), DataVolumeError> {
-        let (Some(above), Some(name)) = (self.root.parent(), self.root.file_name()) else { return Ok(()) };
-        let failed = |error| DataVolumeError::disk("written", &self.root)(io::Error::other(error));
-        let making = Self { root: above.join(format!("{MAKING}{}", name.to_string_lossy())) };
-        crashsafe::remove_tree(&making.root)?;
-        crashsafe::make_directory(above, 0o700)?;
-        crashsafe::make_directory(&making.root, 0o700)?;
-        crashsafe::replace_file(&making.asked_file(), &serde_json::to_vec_pretty(asked).unwrap_or_default(), PRIVATE)?;
-        crashsafe::replace_file(&making.journal(), &journal_of(records).map_err(failed)?, PRIVATE)?;
-        std::fs::rename(&making.root, &self.root).map_err(DataVolumeError::disk("renamed into place", &making.root))?;
-        Ok(sync_directory(above)?)
+        let making = self.root.with_file_name(format!("{MAKING}{}", self.id));
+        crashsafe::remove_tree(&making)?;
+        crashsafe::make_directory(&making, 0o700)?;
+        crashsafe::replace_file(&making.join(ASKED), &serde_json::to_vec_pretty(asked).unwrap_or_default(), PRIVATE)?;
+        begin_journal(&making, records)?;
+        rename_durably(&making, &self.root, RenameFlags::empty())
     }
 
     pub fn asked(&self) -> Result<Option<MemberRunRequest>, DataVolumeError> {
-        read_document(&self.asked_file())
+        read_document(&self.root.join(ASKED))
     }
 
     /// Whether etcd's own pod does it. Then the command tells whether that goes on: who waits for its answer to write
@@ -145,7 +127,7 @@ impl MemberRunDirectory {
 
     /// Whether anything stands in the journal, readable or not.
     pub fn has_begun(&self) -> bool {
-        self.journal().metadata().is_ok_and(|journal| journal.len() > 0)
+        journal_in(&self.root).metadata().is_ok_and(|journal| journal.len() > 0)
     }
 
     /// Whether etcd's pod was given the command of this run, as far as who gave it lived to note it.
@@ -167,9 +149,9 @@ impl MemberRunDirectory {
     }
 
     /// How far it is, by its journal; as at the beginning where that cannot be read.
-    pub fn ledger(&self) -> MemberJournalSummary {
-        match read_journal::<MemberRecord>(&self.journal()) {
-            Ok(Some(Ok(Journal::Entries { entries, good: _ }))) => summarize_journal(&entries),
+    pub fn summary(&self) -> MemberJournalSummary {
+        match read_journal::<MemberRecord>(&journal_in(&self.root)) {
+            Ok(Some(Ok(Journal::Entries { entries, good: _ }))) => summarize(&entries),
             Ok(Some(Ok(Journal::EndedElsewhere { restore_id: _, outcome }))) => {
                 MemberJournalSummary::default().with(MemberRecord::Ended { outcome })
             }
@@ -178,61 +160,37 @@ impl MemberRunDirectory {
     }
 }
 
-pub fn journal_of<R: Clone + Serialize>(records: &[R]) -> Result<Vec<u8>, JournalError> {
-    let entry = |(sequence, record): (usize, &R)| {
-        encode(&JournalEntry {
-            format: JOURNAL_FORMAT,
-            sequence: sequence as u64,
-            elapsed_millis: 0,
-            record: record.clone(),
-        })
-    };
-    let lines: Vec<Vec<u8>> = records.iter().enumerate().map(entry).collect::<Result<_, _>>()?;
-    Ok(lines.concat())
-}
-
 fn read_document<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, DataVolumeError> {
     read_json(path).map_err(DataVolumeError::disk("read", path))
 }
 
-pub fn summarize_journal(entries: &[JournalEntry<MemberRecord>]) -> MemberJournalSummary {
-    entries.iter().fold(MemberJournalSummary::default(), |ledger, entry| ledger.with(entry.record))
-}
-
-pub const fn step_of(ledger: &MemberJournalSummary) -> &'static str {
-    match (ledger.ended, ledger.begun) {
+pub const fn step_of(summary: &MemberJournalSummary) -> &'static str {
+    match (summary.ended, summary.begun) {
         (Some(Outcome::RolledBack), _) => "RolledBack",
         (Some(Outcome::Committed), _) => "6/6 Complete",
         (None, None) => "1/6 Check",
-        (None, Some(_)) if ledger.rejoined => "6/6 Complete",
-        (None, Some(_)) if ledger.started.is_some() => "5/6 CatchUp",
-        (None, Some(_)) if ledger.removing => "4/6 Replace",
-        (None, Some(_)) if ledger.stopping => "3/6 Stop",
+        (None, Some(_)) if summary.rejoined => "6/6 Complete",
+        (None, Some(_)) if summary.started.is_some() => "5/6 CatchUp",
+        (None, Some(_)) if summary.removing => "4/6 Replace",
+        (None, Some(_)) if summary.stopping => "3/6 Stop",
         (None, Some(_)) => "2/6 Snapshot",
     }
 }
 
-pub fn open_runs(lifeboat: &Path) -> Result<Vec<(RestoreId, MemberRunDirectory)>, DataVolumeError> {
+pub fn open_runs(lifeboat: &Path) -> Result<Vec<MemberRunDirectory>, DataVolumeError> {
     let mut open = Vec::new();
-    for (id, directory) in all_runs(lifeboat)? {
+    for directory in all_runs(lifeboat)? {
         if directory.end()?.is_none() {
-            open.push((id, directory));
+            open.push(directory);
         }
     }
     Ok(open)
 }
 
-/// Data that runs have put aside and that nobody takes away any more: a restore from a file took their place.
-pub fn kept_data(place: &EtcdDirectories) -> Result<Vec<PathBuf>, DataVolumeError> {
-    let void = all_runs(&place.own_directory())?.into_iter().filter(|(_, run)| run.is_void());
-    let kept = void.flat_map(|(id, run)| std::iter::once(run.old()).chain(place.directory(id.as_str()).old_wal));
-    Ok(kept.filter(|path| path.exists()).collect())
-}
-
 /// How the run that ended last did, and when by the time of its file.
 pub fn last_end(lifeboat: &Path) -> Result<Option<(SystemTime, MemberEnd)>, DataVolumeError> {
     let mut last = None;
-    for (_, directory) in all_runs(lifeboat)? {
+    for directory in all_runs(lifeboat)? {
         let Some(end) = directory.end()? else { continue };
         let path = directory.end_file();
         let written = path.metadata().and_then(|metadata| metadata.modified());
@@ -244,17 +202,17 @@ pub fn last_end(lifeboat: &Path) -> Result<Option<(SystemTime, MemberEnd)>, Data
     Ok(last)
 }
 
-fn all_runs(lifeboat: &Path) -> Result<Vec<(RestoreId, MemberRunDirectory)>, DataVolumeError> {
-    let runs = lifeboat.join(RUNS);
-    let entries = none_if_missing(std::fs::read_dir(&runs)).map_err(DataVolumeError::disk("read", &runs))?;
-    let mut found = Vec::new();
-    for entry in entries.into_iter().flatten() {
-        let name = entry.map_err(DataVolumeError::disk("read", &runs))?.file_name();
-        let Some(id) = name.to_str().and_then(|name| name.parse::<RestoreId>().ok()) else { continue };
-        let directory = MemberRunDirectory::of(lifeboat, &id);
-        found.push((id, directory));
-    }
-    Ok(found)
+pub fn all_runs(lifeboat: &Path) -> Result<Vec<MemberRunDirectory>, DataVolumeError> {
+    let (names, released) = (read_names(lifeboat)?, read_names(&lifeboat.join(RELEASED_RUNS))?);
+    let ids = names.iter().filter_map(|name| name.strip_prefix(PREFIX)).chain(released.iter().map(String::as_str));
+    let ids = ids.filter_map(|id| id.parse::<RestoreId>().ok());
+    Ok(ids.map(|id| MemberRunDirectory::of(lifeboat, &id)).collect())
+}
+
+/// What the directory of a run is called, and its old data for `restore cleanup`. The id alone is the name of a restore
+/// of all masters.
+pub fn name_of(id: &RestoreId) -> String {
+    format!("{PREFIX}{id}")
 }
 
 #[cfg(test)]
@@ -280,12 +238,26 @@ mod tests {
         };
         directory.make(&asked, &[]).unwrap();
         assert_eq!(directory.asked().unwrap(), Some(asked));
-        assert_eq!(open_runs(home.path()).unwrap(), [(id.clone(), directory.clone())]);
+        assert_eq!(open_runs(home.path()).unwrap(), std::slice::from_ref(&directory));
         let end = MemberEnd { restore_id: id.to_string(), rejoined: true, message: "w".into() };
         directory.write_end(&end).unwrap();
         assert_eq!(directory.end().unwrap().as_ref(), Some(&end));
         assert_eq!(last_end(home.path()).unwrap().map(|(_, last)| last), Some(end));
         assert!(open_runs(home.path()).unwrap().is_empty());
+    }
+
+    #[test]
+    fn old_data_lies_where_that_of_every_change_does_and_a_run_of_the_release_stays_where_it_is() {
+        let home = tempfile::tempdir().unwrap();
+        let place = EtcdDirectories::in_directory(home.path());
+        let (id, asked) = MemberRunRequest::of_command(&place, "01".into(), vec![], Timestamp::UNIX_EPOCH);
+        let lifeboat = place.own_directory();
+        MemberRunDirectory::of(&lifeboat, &id).make(&asked, &[]).unwrap();
+        let old = || open_runs(&lifeboat).unwrap().iter().map(|run| run.staging_area(&place).old()).collect::<Vec<_>>();
+        assert_eq!(old(), [lifeboat.join(format!("member-{id}/old"))]);
+        std::fs::create_dir(lifeboat.join("member")).unwrap();
+        std::fs::rename(lifeboat.join(name_of(&id)), lifeboat.join(format!("member/{id}"))).unwrap();
+        assert_eq!(old(), [lifeboat.join(format!("member/{id}/old"))]);
     }
 
     #[test]
@@ -299,11 +271,11 @@ mod tests {
             MemberRecord::Rejoined,
             MemberRecord::Ended { outcome: Outcome::Committed },
         ];
-        let mut ledger = MemberJournalSummary::default();
-        let mut steps = vec![step_of(&ledger)];
+        let mut summary = MemberJournalSummary::default();
+        let mut steps = vec![step_of(&summary)];
         for record in records {
-            ledger = ledger.with(record);
-            steps.push(step_of(&ledger));
+            summary = summary.with(record);
+            steps.push(step_of(&summary));
         }
         let expected =
             ["1/6 Check", "2/6 Snapshot", "3/6 Stop", "4/6 Replace", "5/6 CatchUp", "6/6 Complete", "6/6 Complete"];

@@ -5,6 +5,7 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use lifeboat_crds::order::{WAL_ROOM, room_needed};
 use rustix::fs::RenameFlags;
 
 use super::directories::rename_durably;
@@ -12,9 +13,6 @@ use super::error::DataVolumeError;
 use super::layout::{EtcdDirectories, StagingArea};
 use crate::host::crashsafe;
 use crate::host::space::read_space;
-
-/// What the tool adds to the size of the file: two preallocated WAL segments.
-const WAL_SIZE: u64 = 2 * 64 * 1024 * 1024;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DataOwner {
@@ -43,9 +41,19 @@ impl DataOwner {
     }
 }
 
+/// Whether new data with a database of this size has room.
 pub fn check_space(place: &EtcdDirectories, size: u64) -> Result<(), DataVolumeError> {
-    let wal = place.wal_dir.iter().map(|wal| (wal, WAL_SIZE));
-    for (path, bytes) in std::iter::once((&place.data_dir, size.saturating_add(WAL_SIZE))).chain(wal) {
+    check_free(place, size.saturating_add(WAL_ROOM))
+}
+
+/// Whether it has room beside a snapshot of the same size.
+pub fn check_space_with_snapshot(place: &EtcdDirectories, size: u64) -> Result<(), DataVolumeError> {
+    check_free(place, room_needed(size))
+}
+
+fn check_free(place: &EtcdDirectories, bytes: u64) -> Result<(), DataVolumeError> {
+    let wal = place.wal_dir.iter().map(|wal| (wal, WAL_ROOM));
+    for (path, bytes) in std::iter::once((&place.data_dir, bytes)).chain(wal) {
         let space = read_space(path).map_err(DataVolumeError::disk("asked for free space", path))?;
         let needed = space.needed_for(bytes);
         if space.available < needed {
@@ -76,11 +84,17 @@ pub fn name_old_data(directory: &StagingArea) -> Result<(), DataVolumeError> {
     Ok(())
 }
 
-/// The data that a restore of all masters keeps, by its own name or by that which it had when it was replaced.
+/// The data that a change keeps once it is over, by its own name or by that which it had when it was replaced.
 pub fn find_old_data(directory: &StagingArea) -> Vec<PathBuf> {
-    let own = [directory.old(), directory.staging()];
-    let wal = [&directory.old_wal, &directory.staged_wal].into_iter().flatten().cloned();
+    let own = [directory.old(), directory.staging(), directory.old_rejoin()];
+    let wal = [&directory.old_wal, &directory.staged_wal, &directory.old_rejoin_wal].into_iter().flatten().cloned();
     own.into_iter().chain(wal).filter(|path| path.exists()).collect()
+}
+
+/// Throws that data away.
+pub fn remove_old_data(directory: &StagingArea) -> Result<(), DataVolumeError> {
+    find_old_data(directory).iter().try_for_each(|path| crashsafe::remove_tree(path))?;
+    Ok(crashsafe::remove_file(&directory.snapshot_before())?)
 }
 
 /// Throws away what was staged, and first that it was proven: what comes next may get the same inode.

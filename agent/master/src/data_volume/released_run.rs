@@ -6,9 +6,10 @@ use std::path::PathBuf;
 use jiff::Timestamp;
 use lifeboat_crds::journal::MemberRecord;
 use lifeboat_crds::order::EtcdMemberId;
+use rustix::fs::RenameFlags;
 use serde::Deserialize;
 
-use super::directories::inode_number;
+use super::directories::{inode_number, rename_durably};
 use super::error::DataVolumeError;
 use super::identity::read_wal_head;
 use super::layout::{EtcdDirectories, PRIVATE};
@@ -61,14 +62,13 @@ pub fn adopt_released_run(place: &EtcdDirectories) -> Result<(), DataVolumeError
         run.make(&asked, &records)?;
     }
     // It was written once the others' data was proven.
-    crashsafe::replace_file(&run.proven(), b"", PRIVATE)?;
+    let area = run.staging_area(place);
+    crashsafe::replace_file(&area.proven(), b"", PRIVATE)?;
     let left = place.rejoin_directory();
-    let moves = [(left.join("old"), run.old()), (left.join("before.db"), run.snapshot())];
-    let wal = released_wal(place).zip(place.directory(id.as_str()).old_wal);
+    let moves = [(left.join("old"), area.old()), (left.join("before.db"), area.snapshot_before())];
+    let wal = released_wal(place).zip(area.old_wal);
     for (from, to) in moves.into_iter().chain(wal).filter(|(from, _)| from.exists()) {
-        std::fs::rename(&from, &to).map_err(DataVolumeError::disk("moved", &from))?;
-        crashsafe::sync_parent(&to)?;
-        crashsafe::sync_parent(&from)?;
+        rename_durably(&from, &to, RenameFlags::empty())?;
     }
     Ok(crashsafe::remove_file(&path)?)
 }
@@ -134,13 +134,14 @@ mod tests {
             std::fs::write(journal_path(&place), before).unwrap();
             adopt_released_run(&place).unwrap();
             assert!(!is_released_run_open(&place));
-            let [(id, run)] = &open_runs(&place.own_directory()).unwrap()[..] else { panic!("not one run") };
-            let ledger = run.ledger();
-            assert_eq!(crate::data_volume::member_run::step_of(&ledger), step);
-            assert_eq!(ledger.begun, Some(Some(EtcdMemberId(0x1f))));
-            assert_eq!(ledger.started, done.map(|_| EtcdMemberId(0x2a)));
-            assert!(run.is_by_command() && run.old().join("member").exists() && run.proven().exists());
-            assert!(place.directory(id.as_str()).old_wal.unwrap().join("wal").exists());
+            let [run] = &open_runs(&place.own_directory()).unwrap()[..] else { panic!("not one run") };
+            let summary = run.summary();
+            assert_eq!(crate::data_volume::member_run::step_of(&summary), step);
+            assert_eq!(summary.begun, Some(Some(EtcdMemberId(0x1f))));
+            assert_eq!(summary.started, done.map(|_| EtcdMemberId(0x2a)));
+            let area = run.staging_area(&place);
+            assert!(run.is_by_command() && area.old().join("member").exists() && area.proven().exists());
+            assert!(area.old_wal.unwrap().join("wal").exists());
         }
     }
 

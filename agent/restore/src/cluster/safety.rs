@@ -11,13 +11,12 @@ use lifeboat_etcd::error::{EtcdError, EtcdErrorClass};
 use lifeboat_etcd::snapshot::{SnapshotLimits, SnapshotRequest, open_snapshot};
 use lifeboat_etcd::status::fetch_member;
 use lifeboat_master::host::identity::read_or_mint_host_id;
+use lifeboat_master::waits::STORE_ANSWERS_WITHIN;
 use lifeboat_storage::{ErrorClass, ObjectStore};
 use tokio_util::sync::CancellationToken;
 
 use crate::host_restores::restore_host::RestoreHost;
 
-/// For how long a store that does not say whose the archives are is asked again.
-const OWNER_READ_TIMEOUT: Duration = Duration::from_secs(30);
 /// Within which etcd begins to send its snapshot, or refuses.
 const BEGINS_WITHIN: Duration = Duration::from_secs(10);
 
@@ -39,7 +38,7 @@ pub async fn find_refusal_of_location(
         Err(error) => return Some(error.to_string()),
     };
     let cancel = CancellationToken::new();
-    let ownership = OwnershipChecker { store, cluster, me: &me, patience: OWNER_READ_TIMEOUT, cancel: &cancel };
+    let ownership = OwnershipChecker { store, cluster, me: &me, patience: STORE_ANSWERS_WITHIN, cancel: &cancel };
     match ownership.check().await {
         // One that nobody owns is claimed by the backup itself.
         Ok(()) | Err(OwnershipError::Unclaimed { .. }) => None,

@@ -10,10 +10,11 @@ use lifeboat_crds::journal::{ExchangedInodes, JournalRecord};
 use lifeboat_crds::mark::Outcome;
 use lifeboat_etcd::status::EtcdClusterId;
 use lifeboat_master::data_volume::command_result::{CommandOutcome, CommandResult};
-use lifeboat_master::data_volume::directories::check_exchangeable;
+use lifeboat_master::data_volume::directories::{check_exchangeable, rename_durably};
 use lifeboat_master::data_volume::error::DataVolumeError;
-use lifeboat_master::data_volume::exclusive_access::{DatabaseLock, check_no_open_files, lock_node};
+use lifeboat_master::data_volume::exclusive_access::{FileLock, check_no_open_files, lock_node};
 use lifeboat_master::data_volume::identity::read_wal_head;
+use lifeboat_master::data_volume::journal::{JournalFile, begin_journal};
 use lifeboat_master::data_volume::layout::{EtcdDirectories, FileRestoreId, PRIVATE, StagingArea};
 use lifeboat_master::data_volume::member_run::open_runs;
 use lifeboat_master::data_volume::new_data::{name_old_data, remove_stand_ins};
@@ -27,9 +28,10 @@ use lifeboat_protocol::file::{
     DataVolumeState, FileEffect, FileRestoreStep, ObservedFileRestore, PendingRestore, decide_file, pending_restore,
 };
 use lifeboat_protocol::next_step::DataSide;
+use rustix::fs::RenameFlags;
 
 use super::error::FileRestoreError;
-use super::journal::{ended, find_unfinished_exchange, ledger_of, remove_unused_staging, was_restored, write_records};
+use super::journal::{ended, find_unfinished_exchange, remove_unused_staging, was_restored};
 use super::order::{FileOrder, FileOrderDocument, short_code};
 use super::outcome::{FileRestorePhase, FileRestoreResult};
 use super::proof::{ProvenSnapshot, prove_snapshot};
@@ -55,7 +57,7 @@ pub enum FileRestoreOutcome {
     Restored {
         result: Box<FileRestoreResult>,
         /// The lock of the old data, which nothing must start on.
-        old: Option<DatabaseLock>,
+        old: Option<FileLock>,
     },
 }
 
@@ -79,16 +81,16 @@ pub fn live_cluster(place: &EtcdDirectories) -> Result<Option<EtcdClusterId>, Fi
 /// The restore that counts here: the one whose exchange was begun, else the one that is staged.
 pub struct FollowedRestore {
     id: Option<FileRestoreId>,
-    records: Vec<JournalRecord>,
+    summary: JournalSummary,
     pub order: Result<FileOrder, FileRestoreError>,
 }
 
 impl FollowedRestore {
     /// When a journal cannot be read, nothing may be started.
     pub fn read(place: &EtcdDirectories) -> Result<Self, DataVolumeError> {
-        let (id, records) = find_unfinished_exchange(place)?.unzip();
+        let (id, summary) = find_unfinished_exchange(place)?.unzip();
         let order = read_order(&id.as_ref().map_or_else(|| place.order(), |id| place.restore(id).order()));
-        Ok(Self { id, records: records.unwrap_or_default(), order })
+        Ok(Self { id, summary: summary.unwrap_or_default(), order })
     }
 }
 
@@ -112,8 +114,8 @@ fn exists(path: &Path) -> Result<bool, FileRestoreError> {
 
 /// When something cannot be read, nothing may be started.
 pub fn read_pending(place: &EtcdDirectories) -> Result<PendingRestore, FileRestoreError> {
-    let FollowedRestore { id: _, records, order } = FollowedRestore::read(place)?;
-    Ok(pending_restore(&read_volume(place, ledger_of(&records), order.as_ref().ok())?))
+    let FollowedRestore { id: _, summary, order } = FollowedRestore::read(place)?;
+    Ok(pending_restore(&read_volume(place, summary, order.as_ref().ok())?))
 }
 
 pub fn perform_restore(
@@ -134,7 +136,7 @@ pub fn perform_restore(
 /// where it was only interrupted.
 pub fn perform_locked(
     job: &FileRestoreJob<'_>,
-    _node: &DatabaseLock,
+    _node: &FileLock,
     say: &mut dyn FnMut(&str),
 ) -> Result<FileRestoreOutcome, FileRestoreError> {
     let place = job.place;
@@ -170,20 +172,21 @@ struct FileRestoreRun<'r> {
     order: FileOrder,
     digest: String,
     trees: DataTrees,
-    /// Of its journal; none before the exchange is begun.
-    records: Vec<JournalRecord>,
+    /// There is none before the exchange is begun: a supervisor of release 0.1 would start no etcd beside it.
+    journal: Option<JournalFile>,
     is_locked: bool,
     refused: Option<FileRestoreError>,
 }
 
 impl<'r> FileRestoreRun<'r> {
     fn begin(job: &'r FileRestoreJob<'r>) -> Result<Self, FileRestoreError> {
-        let FollowedRestore { id, records, order } = FollowedRestore::read(job.place)?;
+        let FollowedRestore { id, summary: _, order } = FollowedRestore::read(job.place)?;
+        let journal = id.as_ref().map(|id| JournalFile::open(&job.place.restore(id).root)).transpose()?;
         let order = order?;
         let digest = digest_of(&order, &job.place.order())?;
         let id = id.unwrap_or_else(|| FileRestoreId::of_digest(&digest));
-        let trees = DataTrees::new(job.place.clone(), id.as_str());
-        Ok(Self { job, id, order, digest, trees, records, is_locked: false, refused: None })
+        let trees = DataTrees::new(job.place.clone(), job.place.restore(&id));
+        Ok(Self { job, id, order, digest, trees, journal, is_locked: false, refused: None })
     }
 
     fn run(mut self, say: &mut dyn FnMut(&str)) -> Result<FileRestoreOutcome, FileRestoreError> {
@@ -230,7 +233,7 @@ impl<'r> FileRestoreRun<'r> {
     }
 
     fn look(&self) -> Result<ObservedFileRestore, FileRestoreError> {
-        let journal = ledger_of(&self.records);
+        let journal = self.journal.as_ref().map(|journal| *journal.summary()).unwrap_or_default();
         let volume = read_volume(self.job.place, journal, Some(&self.order))?;
         let DataLayout { placed, cluster: _, staging, inodes } = self.trees.look(journal.inodes)?;
         let (is_locked, is_refused) = (self.is_locked, self.refused.is_some());
@@ -238,12 +241,15 @@ impl<'r> FileRestoreRun<'r> {
     }
 
     fn record(&mut self, record: JournalRecord) -> Result<(), FileRestoreError> {
-        if self.records.is_empty() {
-            let words = "the new data takes the place of the old";
-            self.result(FileRestorePhase::Swapping, words).write(&self.job.place.result())?;
+        if let Some(journal) = &mut self.journal {
+            return Ok(journal.append(record)?);
         }
-        self.records.push(record);
-        Ok(write_records(self.job.place, &self.id, &self.records)?)
+        let words = "the new data takes the place of the old";
+        self.result(FileRestorePhase::Swapping, words).write(&self.job.place.result())?;
+        let root = &self.trees.directory().root;
+        begin_journal(root, &[record])?;
+        self.journal = Some(JournalFile::open(root)?);
+        Ok(())
     }
 
     fn stage(&self, say: &mut dyn FnMut(&str)) -> Result<(), FileRestoreError> {
@@ -344,7 +350,7 @@ fn void_rejoin(place: &EtcdDirectories, directory: &StagingArea) -> Result<(), F
     }
     let now = Timestamp::now();
     let mut begun = place.command().symlink_metadata().is_ok().then_some(now);
-    for (_, run) in open_runs(&place.own_directory())? {
+    for run in open_runs(&place.own_directory())? {
         run.make_void()?;
         begun = run.asked()?.filter(|asked| asked.by_command).map(|asked| asked.time).or(begun);
     }
@@ -365,9 +371,7 @@ fn set_aside(from: &Path, to: &Path) -> Result<(), FileRestoreError> {
         return Ok(());
     }
     crashsafe::make_directory(to.parent().unwrap_or(Path::new("/")), 0o700)?;
-    std::fs::rename(from, to).map_err(FileRestoreError::disk("put aside", from))?;
-    crashsafe::sync_parent(to)?;
-    Ok(crashsafe::sync_parent(from)?)
+    Ok(rename_durably(from, to, RenameFlags::empty())?)
 }
 
 fn write_order(path: &Path, order: &FileOrder) -> Result<(), FileRestoreError> {

@@ -7,12 +7,13 @@ use lifeboat_crds::journal::{ExchangedInodes, JournalRecord, WalInodes};
 use lifeboat_crds::mark::Outcome;
 use lifeboat_master::data_volume::directories::{inode_number, rename_durably};
 use lifeboat_master::data_volume::error::DataVolumeError;
+use lifeboat_master::data_volume::journal::begin_journal;
 use lifeboat_master::data_volume::layout::{EtcdDirectories, FileRestoreId, StagingArea};
 use lifeboat_master::host::crashsafe;
 use rustix::fs::RenameFlags;
 use serde::Deserialize;
 
-use super::journal::{ended, find_file_restores, write_records};
+use super::journal::{ended, find_file_restores};
 
 const FORMAT: u32 = 1;
 
@@ -80,7 +81,7 @@ pub(super) fn adopt_released_journals(place: &EtcdDirectories) -> Result<(), Dat
                 stand_in(wal, live, staged)?;
             }
         }
-        write_records(place, &id, &journal.records(&id))?;
+        begin_journal(&directory.root, &journal.records(&id))?;
     }
     Ok(())
 }

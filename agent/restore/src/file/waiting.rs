@@ -32,5 +32,5 @@ pub fn is_rejoining(place: &EtcdDirectories) -> bool {
     place.command().exists()
         || is_released_run_open(place)
         || open_runs(&place.own_directory())
-            .map_or(true, |open| open.iter().any(|(_, run)| !run.is_by_command() || run.has_begun()))
+            .map_or(true, |open| open.iter().any(|run| !run.is_by_command() || run.has_begun()))
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use futures::future::join_all;
 use lifeboat_archives::archives::file::{LocationFile, StoreKeyArguments};
@@ -11,10 +11,11 @@ use lifeboat_archives::keyring::Keyring;
 use lifeboat_crds::journal::DecisionSource;
 use lifeboat_crds::order::{EtcdClusterId, Order};
 use lifeboat_etcd::peer::fetch_peer_cluster;
-use lifeboat_executor::{OrderProof, PublishedOrder, PublishedOrders, RestoreDirectory, find_restores, read_journal};
+use lifeboat_executor::{OrderProof, PublishedOrder, PublishedOrders, RestoreDirectory, find_restores};
 use lifeboat_master::data_volume::identity::read_wal_head;
+use lifeboat_master::data_volume::journal::read_journal;
 use lifeboat_master::host::guard_directory::{GuardDirectory, GuardOverrule};
-use lifeboat_protocol::JournalSummary;
+use lifeboat_master::waits::LOOK_AGAIN;
 use lifeboat_protocol::guard::{
     BootVerdict, GuardVerdict, LocalJournalState, ObservedGuardState, ObservedOrders, OrderSummary, STORE_PATIENCE,
     decide_guard, may_boot,
@@ -30,8 +31,6 @@ use crate::host_restores::launch::is_running;
 use crate::host_restores::local_status::newest_first;
 use crate::host_restores::restore_host::RestoreHost;
 use crate::host_restores::under_way::refuse_while_something_waits;
-
-const ASK_AGAIN: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug)]
 pub struct GuardEvidence {
@@ -74,10 +73,10 @@ impl KnownStores {
                     Ok(Ok(found)) => return Some(found),
                     Ok(Err(error)) => {
                         tracing::debug!(location = %path.display(), %error, "orders cannot be read");
-                        if Instant::now() + ASK_AGAIN >= silent_at {
+                        if Instant::now() + LOOK_AGAIN >= silent_at {
                             return None;
                         }
-                        tokio::time::sleep(ASK_AGAIN).await;
+                        tokio::time::sleep(LOOK_AGAIN).await;
                     }
                     Err(_elapsed) => return None,
                 }
@@ -101,12 +100,11 @@ pub fn find_active_operation(site: &RestoreHost) -> Result<Option<String>, HostR
     }
     for (id, directory) in find_restores(&site.lifeboat())? {
         // One that has ended may still have to tell the location so, and decides nothing here any more.
-        let is_at_work = match read_journal(&directory.journal())? {
-            Some(Ok(journal)) => {
-                let ledger = JournalSummary::from(&journal);
-                ledger.ended.is_none() && (may_boot(&ledger) == BootVerdict::HoldAll || is_running(&directory)?)
+        let is_at_work = match directory.summary()? {
+            Some(summary) => {
+                summary.ended.is_none() && (may_boot(&summary) == BootVerdict::HoldAll || is_running(directory.root())?)
             }
-            Some(Err(_)) | None => is_running(&directory)?,
+            None => is_running(directory.root())?,
         };
         if is_at_work {
             return Ok(Some(format!("the executor of restore {id}")));
@@ -196,10 +194,7 @@ fn is_overruled(overruled: &GuardOverrule, own: Option<EtcdClusterId>) -> bool {
 
 fn has_ended_by_hand(site: &RestoreHost) -> Result<bool, HostRestoreError> {
     let Some((_, directory)) = newest_first(&site.lifeboat())?.into_iter().next() else { return Ok(false) };
-    Ok(match read_journal(&directory.journal())? {
-        Some(Ok(journal)) => matches!(JournalSummary::from(&journal).learned, Some((_, DecisionSource::Hand))),
-        Some(Err(_)) | None => false,
-    })
+    Ok(directory.summary()?.is_some_and(|summary| matches!(summary.learned, Some((_, DecisionSource::Hand)))))
 }
 
 /// What the other masters run, those that answer: as etcd listed them last, else as its manifest names them.

@@ -10,25 +10,30 @@ use lifeboat_crds::mark::ServedFacts;
 use lifeboat_crds::order::Order;
 use lifeboat_etcd::client::MemberClient;
 use lifeboat_etcd::quota::ReclaimedSpace;
-use lifeboat_executor::{EffectResult, HostControl, HostControlError};
+use lifeboat_etcd::quota::is_near_quota;
+use lifeboat_executor::HostControl;
 use lifeboat_master::data_volume::directories::check_exchangeable;
 use lifeboat_master::host::crash_point::crash_point;
 use lifeboat_master::host::crashsafe;
-use lifeboat_protocol::next_step::DataSide;
+use lifeboat_master::runtime::error::{EffectResult, HostControlError, permanent_error, transient_error};
+use lifeboat_master::runtime::programs::ProgramFinder;
+use lifeboat_master::runtime::start_turn::is_listening;
+use lifeboat_master::runtime::{ControlPlaneRuntime, ControlPlaneState, KUBELET_RESTARTED};
+use lifeboat_master::waits::StopGrace;
+use lifeboat_protocol::next_step::{DataSide, EtcdClients};
 use lifeboat_protocol::observed::{EtcdState, HostState};
 use lifeboat_protocol::{Effect, JournalSummary, ProtocolPhase};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use super::error::{permanent_error, transient_error};
-use super::programs::ProgramFinder;
-use super::runtime::{ControlPlaneRuntime, ControlPlaneState, KUBELET_RESTARTED};
 use super::served_etcd::{ExpectedService, clean_up_restored_etcd, fetch_served_facts, is_tidy};
 use super::staging::{BackupSource, stage_order};
-use super::start_turn::is_listening;
 use crate::data_trees::DataTrees;
 use crate::file::waiting::find_pending_operation;
+use crate::host_restores::HostRestoreError;
+use crate::host_restores::restore_host::RestoreHost;
+use crate::host_restores::runtimes::runtime_for_order;
 
 /// So often an etcd may end by itself on undecided data: a minute's worth. The others need not wait out their time for
 /// it.
@@ -53,28 +58,28 @@ pub trait SafetyBackupTaker: Send + Sync {
 }
 
 pub struct MasterHostControl {
-    pub order: Order,
-    pub trees: DataTrees,
-    pub keeper: Box<dyn ControlPlaneRuntime>,
-    pub programs: ProgramFinder,
+    order: Order,
+    trees: DataTrees,
+    runtime: Box<dyn ControlPlaneRuntime>,
+    programs: ProgramFinder,
     /// A client of this node's etcd, whichever data it serves.
-    pub client: MemberClient,
-    pub quota: Option<i64>,
+    client: MemberClient,
+    quota: Option<i64>,
     /// What the keys of API servers begin with.
-    pub registry: String,
-    pub supply: BackupSource,
+    registry: String,
+    supply: BackupSource,
     /// The safety backup; on the author's node only.
-    pub safety: Option<Box<dyn SafetyBackupTaker>>,
+    safety: Option<Box<dyn SafetyBackupTaker>>,
     /// What the etcd with this process id said of itself, and whether it was tidy.
-    pub told: Option<(u32, ServedFacts, bool)>,
+    told: Option<(u32, ServedFacts, bool)>,
     /// The same while it is being asked.
-    pub hearing: Option<(u32, ServedFactsTask)>,
+    hearing: Option<(u32, ServedFactsTask)>,
     /// Why it says nothing, as logged last.
-    pub silence: String,
+    silence: String,
     /// Whether it was seen to run since it was started: then whoever starts it again has found that it ended.
-    pub has_run: bool,
+    has_run: bool,
     /// How often it ended by itself since it last said something.
-    pub falls: u32,
+    falls: u32,
 }
 
 impl std::fmt::Debug for MasterHostControl {
@@ -84,6 +89,33 @@ impl std::fmt::Debug for MasterHostControl {
 }
 
 impl MasterHostControl {
+    pub async fn new(
+        site: &RestoreHost,
+        order: Order,
+        supply: BackupSource,
+        safety: Option<Box<dyn SafetyBackupTaker>>,
+    ) -> Result<Self, HostRestoreError> {
+        let trees = DataTrees::new(site.place.clone(), site.place.directory(order.restore_id.as_str()));
+        let (directories, api_server) = (trees.directories(), site.node.api_server());
+        let programs = ProgramFinder { directories, api_server, grace: StopGrace::ALL_MASTERS };
+        Ok(Self {
+            runtime: runtime_for_order(site, &order, programs.clone(), supply.server)?,
+            order,
+            trees,
+            programs,
+            client: site.node.client().await?,
+            quota: site.node.discovery().quota,
+            registry: site.node.discovery().registry(),
+            supply,
+            safety,
+            told: None,
+            hearing: None,
+            silence: String::new(),
+            has_run: false,
+            falls: 0,
+        })
+    }
+
     fn file(&self, name: &str) -> PathBuf {
         self.trees.directory().root.join(name)
     }
@@ -180,7 +212,7 @@ impl MasterHostControl {
         if let Some(words) = find_pending_operation(self.trees.place()).map_err(transient_error)? {
             return Err(permanent_error(words));
         }
-        self.keeper.check().await?;
+        self.runtime.check().await?;
         stage_order(&self.supply, &self.order, (self.trees.place(), self.trees.directory()), stop).await?;
         if stop.is_cancelled() {
             return Ok(());
@@ -196,9 +228,8 @@ impl HostControl for MasterHostControl {
             self.trees.stand_in().map_err(transient_error)?;
         }
         let laid = self.trees.look(journal.inodes).map_err(transient_error)?;
-        let running = self.programs.look()?;
-        let ControlPlaneState { etcd, control_plane, held, given_back, manifests_saved } =
-            self.keeper.look(&running)?;
+        let ControlPlaneState { etcd, etcd_process, control_plane, strangers, held, given_back, manifests_saved } =
+            self.runtime.look()?;
         if etcd == EtcdState::Alone && journal.phase() == ProtocolPhase::Serving {
             self.has_run = true;
             if self.trees.locks().new {
@@ -206,8 +237,8 @@ impl HostControl for MasterHostControl {
                 self.trees.release_placed(journal.inodes).map_err(transient_error)?;
             }
         }
-        let served = match running.etcd.first() {
-            Some(process) if etcd == EtcdState::Alone => self.served(process.id, journal.served).await,
+        let served = match etcd_process {
+            Some(id) if etcd == EtcdState::Alone => self.served(id, journal.served).await,
             Some(_) | None => None,
         };
         Ok(HostState {
@@ -217,7 +248,7 @@ impl HostControl for MasterHostControl {
             given_back,
             manifests_saved,
             locks: self.trees.locks(),
-            strangers: !running.strangers.is_empty(),
+            strangers,
             placed: laid.placed,
             placed_cluster: laid.cluster,
             staging: laid.staging,
@@ -236,8 +267,8 @@ impl HostControl for MasterHostControl {
             // Once it may have been decided that this data stays, it is started for as long as it takes.
             if journal.phase() == ProtocolPhase::Serving && self.falls >= MOST_FALLS {
                 return Err(permanent_error(format!(
-                    "the restored etcd exited {MOST_FALLS} times: its log says why ({})",
-                    self.keeper.log_of_etcd()
+                    "the restored etcd exited {MOST_FALLS} times: its log says why (`crictl logs`; on Kublr \
+                     `journalctl -u lifeboat-restore`)"
                 )));
             }
         }
@@ -282,12 +313,12 @@ impl MasterHostControl {
             Effect::Stage => self.stage(stop).await,
             Effect::DiscardStaging => self.trees.discard(known).map_err(transient_error),
             Effect::TakeSafetyBackup => self.take_safety(stop).await,
-            Effect::SaveManifests => self.keeper.save(),
-            Effect::Hold => self.keeper.hold().await,
-            Effect::StopControlPlane => self.programs.end_clients().await,
+            Effect::SaveManifests => self.runtime.save(),
+            Effect::Hold => self.runtime.hold().await,
+            Effect::StopControlPlane => self.runtime.stop_clients().await,
             Effect::StopEtcd => {
                 self.told = None;
-                self.keeper.stop_etcd().await
+                self.runtime.stop_etcd().await
             }
             Effect::EndStrangers => self.programs.end_data_users().await,
             Effect::TakeLocks => self.trees.lock_both(known).map_err(transient_error),
@@ -295,7 +326,11 @@ impl MasterHostControl {
             Effect::Exchange { tree, to } => self.trees.exchange(tree, to, known).map_err(transient_error),
             Effect::StartAlone { clients } => {
                 self.trees.release_placed(known).map_err(transient_error)?;
-                self.has_run = self.keeper.start_alone(clients).await?;
+                // A database near its quota is defragmented while etcd runs alone. Its own manifest would have it ended
+                // meanwhile, so it is started again with that one afterwards.
+                let size = std::fs::metadata(self.trees.place().database()).map_or(0, |metadata| metadata.len());
+                let clients = if is_near_quota(size, self.quota) { EtcdClients::Loopback } else { clients };
+                self.has_run = self.runtime.start_alone(clients).await?;
                 Ok(())
             }
             Effect::Tidy => self.tidy().await,
@@ -303,9 +338,9 @@ impl MasterHostControl {
                 self.told = None;
                 self.trees.release_placed(known).map_err(transient_error)?;
                 let is_new = self.trees.look(known).map_err(transient_error)?.placed.is(DataSide::New);
-                self.keeper.start_all(if is_new { DataSide::New } else { DataSide::Old }).await
+                self.runtime.start_all(if is_new { DataSide::New } else { DataSide::Old }).await
             }
-            Effect::RestartKubelet => self.keeper.restart_kubelet().await,
+            Effect::RestartKubelet => self.runtime.restart_kubelet().await,
         }
     }
 }

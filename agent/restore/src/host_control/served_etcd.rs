@@ -11,10 +11,7 @@ use lifeboat_etcd::error::EtcdError;
 use lifeboat_etcd::hash_kv::fetch_hash;
 use lifeboat_etcd::quota::{ReclaimedSpace, is_full, is_inherited_alarm, reclaim_space};
 use lifeboat_etcd::status::fetch_member;
-
-/// An etcd that serves says within this what it is; one that is starting may hold a question back for as long as a
-/// client waits, and all that time is outage.
-const ANSWERS_WITHIN: Duration = Duration::from_secs(1);
+use lifeboat_master::waits::ANSWERS_WITHIN;
 
 #[derive(Clone, Copy, Debug)]
 pub struct ExpectedService {

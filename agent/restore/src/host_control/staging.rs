@@ -10,7 +10,6 @@ use lifeboat_crds::signing::KnownKeys;
 use lifeboat_storage::{ErrorClass, ObjectKey, ObjectStore};
 use tokio_util::sync::CancellationToken;
 
-use super::error::{permanent_error, transient_error};
 use crate::file::order::{FileOrder, OrderSnapshot, minor_of};
 use crate::file::proof::{ProvenSnapshot, proven_snapshot};
 use crate::file::stage::{StagingJob, stage_data};
@@ -20,14 +19,12 @@ use lifeboat_archives::archive::read::ArchiveReadError;
 use lifeboat_archives::archives::{FetchError, FetchOptions, FetchTarget, prove_archive};
 use lifeboat_archives::manifest::{ClusterManifests, ManifestError};
 use lifeboat_archives::partial_file::PartialFileError;
-use lifeboat_executor::HostControlError;
 use lifeboat_master::data_volume::layout::{EtcdDirectories, MemberAddress, StagingArea};
 use lifeboat_master::host::crashsafe;
 use lifeboat_master::host::stop_flag::StopFlag;
 use lifeboat_master::host::tools::{EtcdMinorVersion, find_restore_tool};
-
-/// For how long a store that does not answer is asked again. The executor comes back anyway.
-const MANIFEST_READ_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
+use lifeboat_master::runtime::error::{HostControlError, permanent_error, transient_error};
+use lifeboat_master::waits::STORE_ANSWERS_WITHIN;
 
 #[derive(Clone, Debug)]
 pub struct BackupSource {
@@ -91,7 +88,7 @@ async fn fetch(
         store: store.as_ref(),
         cluster: &backup.cluster,
         known,
-        patience: MANIFEST_READ_TIMEOUT,
+        patience: STORE_ANSWERS_WITHIN,
         cancel: stop,
     };
     let found = manifests.fetch(&backup.backup_id).await.map_err(of_manifest)?.manifest;

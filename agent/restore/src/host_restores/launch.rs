@@ -10,6 +10,7 @@ use std::process::{Command, Stdio};
 use lifeboat_crds::order::RestoreId;
 use lifeboat_executor::RestoreDirectory;
 use lifeboat_master::control_plane::services::{ServiceManager, UNITS, fetch_units, systemctl};
+use lifeboat_master::data_volume::layout::executor_lock_in;
 use lifeboat_master::data_volume::member_run::MemberRunDirectory;
 use lifeboat_master::host::crashsafe;
 use lifeboat_master::host::enter::{PATH, on_host};
@@ -60,12 +61,9 @@ fn log_in(root: &Path) -> PathBuf {
     root.join("executor.log")
 }
 
-pub fn is_running(directory: &RestoreDirectory) -> io::Result<bool> {
-    is_locked(&directory.lock())
-}
-
-pub fn is_locked(lock: &Path) -> io::Result<bool> {
-    let Some(lock) = none_if_missing(File::open(lock))? else { return Ok(false) };
+/// Whether an executor works on the change of this directory.
+pub fn is_running(directory: &Path) -> io::Result<bool> {
+    let Some(lock) = none_if_missing(File::open(executor_lock_in(directory)))? else { return Ok(false) };
     match lock.try_lock_shared() {
         Ok(()) => Ok(false),
         Err(TryLockError::WouldBlock) => Ok(true),
@@ -75,7 +73,7 @@ pub fn is_locked(lock: &Path) -> io::Result<bool> {
 
 pub async fn launch_executor(site: &RestoreHost, work: ExecutorKind, id: &RestoreId) -> Result<(), HostRestoreError> {
     let root = work.root(site, id);
-    if is_locked(&root.join("executor.lock"))? {
+    if is_running(&root)? {
         return Ok(());
     }
     if site.given.host_program().is_some() {

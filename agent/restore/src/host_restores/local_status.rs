@@ -8,14 +8,15 @@ use jiff::Timestamp;
 use lifeboat_crds::journal::Journal;
 use lifeboat_crds::mark::{Outcome, Reason, RestoreVerdict};
 use lifeboat_crds::order::RestoreId;
-use lifeboat_executor::{RestoreDirectory, find_restores, outage_of, read_journal};
+use lifeboat_executor::{RestoreDirectory, find_restores};
+use lifeboat_master::data_volume::journal::{outage_of, read_journal};
 use lifeboat_protocol::{JournalSummary, ProtocolPhase};
 use serde::Serialize;
 
 use super::HostRestoreError;
-use super::administrator::{ExecutorProgress, read_give_up_reason};
 use super::executor_files::ExecutorFiles;
 use super::launch::is_running;
+use super::progress::{ExecutorProgress, read_give_up_reason};
 use super::restore_host::RestoreHost;
 use crate::host_control::master::read_after_start;
 
@@ -120,22 +121,22 @@ pub fn only_open(site: &RestoreHost, wanted: Option<&RestoreId>) -> Result<Local
 
 pub fn read_local_status(directory: &RestoreDirectory, id: &RestoreId) -> Result<LocalRestoreStatus, HostRestoreError> {
     // Before the journal: one that ends in this moment must not look like one that died.
-    let is_running = is_running(directory)?;
+    let is_running = is_running(directory.root())?;
     let order = directory.read_order_alone().ok();
     let (mut outage_seconds, mut step, mut revision) = (None, None, None);
     let (phase, outcome, why) = match read_journal(&directory.journal())? {
         Some(Ok(Journal::Entries { entries, good: _ })) => {
-            let ledger = JournalSummary::sum(&entries);
-            let outcome = ledger.ended;
-            step = Some(ledger.phase());
-            revision = ledger.served.map(|served| served.revision);
+            let summary = JournalSummary::sum(&entries);
+            let outcome = summary.ended;
+            step = Some(summary.phase());
+            revision = summary.served.map(|served| served.revision);
             outage_seconds = outage_of(&entries).map(|outage| outage.as_secs());
-            let reason = ledger.left.or(ledger.attempted.rollback);
-            let learned = ledger.learned.filter(|(verdict, _)| *verdict == RestoreVerdict::Rollback);
+            let reason = summary.left.or(summary.attempted.rollback);
+            let learned = summary.learned.filter(|(verdict, _)| *verdict == RestoreVerdict::Rollback);
             let told = || learned.and_then(|_| read_give_up_reason(directory.root()));
             let why = reason.map(|reason| words_of(reason, directory)).or_else(told);
-            let why = why.map(|why| why + &what_is_left(&ledger));
-            (phase_of(&ledger), outcome, why.filter(|_| outcome != Some(Outcome::Committed)))
+            let why = why.map(|why| why + &what_is_left(&summary));
+            (phase_of(&summary), outcome, why.filter(|_| outcome != Some(Outcome::Committed)))
         }
         Some(Ok(Journal::EndedElsewhere { restore_id: _, outcome })) => {
             ("ended, by a newer version of lifeboat".to_owned(), Some(outcome), None)
@@ -173,8 +174,8 @@ fn words_of(reason: Reason, directory: &RestoreDirectory) -> String {
     }
 }
 
-fn what_is_left(ledger: &JournalSummary) -> String {
-    match (ledger.left_down, ledger.no_old_data && ledger.quiesced_at.is_some()) {
+fn what_is_left(summary: &JournalSummary) -> String {
+    match (summary.left_down, summary.no_old_data && summary.quiesced_at.is_some()) {
         (Some(down), _) => format!("; the old data is back, but {down}"),
         (None, true) => "; this master had no data to go back to, so its control plane stays down until another \
                          restore succeeds"
@@ -183,9 +184,9 @@ fn what_is_left(ledger: &JournalSummary) -> String {
     }
 }
 
-fn phase_of(ledger: &JournalSummary) -> String {
-    let words = phase_words(ledger.phase());
-    match ledger.left_down.filter(|_| ledger.ended == Some(Outcome::Committed)) {
+fn phase_of(summary: &JournalSummary) -> String {
+    let words = phase_words(summary.phase());
+    match summary.left_down.filter(|_| summary.ended == Some(Outcome::Committed)) {
         Some(program) => format!("{words}, but {program}"),
         None => words.to_owned(),
     }

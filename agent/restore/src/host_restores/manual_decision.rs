@@ -38,7 +38,7 @@ impl ManualDecision {
 
     pub fn keep_journal(&self, sealed: &SealedOrder, node: &NodeName, file: &Path) -> Result<(), HostRestoreError> {
         let bytes = read(file)?;
-        ledger_of(sealed, node, file, &bytes)?;
+        summary_of(sealed, node, file, &bytes)?;
         self.keep(&format!("{node}{JOURNAL}"), &bytes)
     }
 
@@ -81,7 +81,7 @@ impl ManualDecision {
                 self.root.join(format!("{}{JOURNAL}", member.node_name))
             };
             journals.push(match path.exists() {
-                true => Some(ledger_of(sealed, &member.node_name, &path, &read(&path)?)?),
+                true => Some(summary_of(sealed, &member.node_name, &path, &read(&path)?)?),
                 false => None,
             });
         }
@@ -104,7 +104,7 @@ fn word_of_decision(sealed: &SealedOrder, path: &Path, bytes: &[u8]) -> Result<M
     Ok(ManualVerdict::decision(decision.map_err(unusable(path))?.verdict))
 }
 
-fn ledger_of(
+fn summary_of(
     sealed: &SealedOrder,
     node: &NodeName,
     path: &Path,

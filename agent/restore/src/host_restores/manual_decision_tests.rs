@@ -1,15 +1,13 @@
-use std::time::Duration;
-
 use lifeboat_crds::journal::{DecisionSource, JournalRecord};
 use lifeboat_crds::mark::{Reason, RestoreVerdict};
-use lifeboat_executor::JournalFile;
+use lifeboat_master::data_volume::journal::JournalFile;
 
 use super::*;
 use crate::cluster::fixture::{MasterWithOrder, masters};
 
 fn append(master: &MasterWithOrder, record: JournalRecord) {
-    let mut journal = JournalFile::open(&master.directory.journal(), &master.directory.lock()).unwrap();
-    journal.append(record, Duration::from_secs(1)).unwrap();
+    let mut journal = JournalFile::open(master.directory.root()).unwrap();
+    journal.append(record).unwrap();
 }
 
 fn judged(masters: &[MasterWithOrder]) -> JournalJudgement {

@@ -138,7 +138,7 @@ async fn find_held(
     for data_dir in data_dirs {
         let lifeboat = options.root.resolve(&data_dir).join("lifeboat");
         let runs = open_runs(&lifeboat)?;
-        holders.extend(runs.into_iter().map(|(_, run)| run.root().to_owned()));
+        holders.extend(runs.into_iter().map(|run| run.root().to_owned()));
         // The newest first: each left away what was the control plane then.
         holders.extend(newest_first(&lifeboat)?.into_iter().map(|(_, restore)| restore.root().to_owned()));
     }

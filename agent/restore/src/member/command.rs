@@ -11,6 +11,7 @@ use lifeboat_master::data_volume::layout::{EtcdDirectories, PRIVATE};
 use lifeboat_master::data_volume::member_run::last_end;
 use lifeboat_master::host::crashsafe;
 use lifeboat_master::node::{LocalMaster, NodeError};
+use lifeboat_master::waits::LOOK_AGAIN;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -18,7 +19,6 @@ use crate::host_restores::HostRestoreError;
 
 /// Mode of `command`: nothing in it is secret, and etcd may run as a user of its own.
 const READABLE: u32 = 0o644;
-const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// Who asks again within this time, the member voting, has only not heard that it is done.
 const LATELY: Duration = Duration::from_mins(15);
 /// More of another pod's answer is not shown.
@@ -129,7 +129,7 @@ pub async fn wait_a_moment(
     if cancel.is_cancelled() || Instant::now() > deadline {
         return Err(HostRestoreError::GoesOn(words()));
     }
-    tokio::time::sleep(LOOK_EVERY).await;
+    tokio::time::sleep(LOOK_AGAIN).await;
     Ok(())
 }
 

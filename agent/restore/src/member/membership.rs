@@ -6,6 +6,7 @@ use etcd_client::MemberAddOptions;
 use lifeboat_etcd::client::{EtcdEndpoint, MemberClient};
 use lifeboat_etcd::status::{EtcdMemberId, Member, fetch_member};
 use lifeboat_master::data_volume::layout::MemberAddress;
+use lifeboat_master::waits::LOOK_AGAIN;
 use lifeboat_protocol::member::{MemberLock, ObservedPeers, OwnMembership, PeerHealth};
 
 use crate::member::decision::{ClusterReport, check_alarms, check_leaving, check_quorum, others_of, own_entry};
@@ -13,7 +14,6 @@ use crate::member::quorum::{self, QuorumClient, RejoinLock, RejoinNonce};
 
 /// A third of the lock's lease.
 const RENEW_EVERY: Duration = Duration::from_secs(40);
-const ASK_AGAIN: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Debug, Default)]
 pub struct MembershipReport {
@@ -94,9 +94,12 @@ impl MembershipClient {
         self.quorum.any(&self.own.peer_urls).await
     }
 
-    /// Asks what they see. `is_leaving` once this member may have been removed.
+    /// Asks what they see. `is_leaving` once this member may have been removed; until then an election among them must
+    /// not make it give up.
     pub async fn look(&self, began_in: &str, leads: bool, is_leaving: bool) -> MembershipReport {
-        match self.quorum.observe(&self.own.peer_urls).await {
+        let urls = &self.own.peer_urls;
+        let seen = if is_leaving { self.quorum.observe(urls).await } else { self.quorum.observe_settled(urls).await };
+        match seen {
             Ok(cluster) => MembershipReport::of(cluster, began_in, &self.own, leads, is_leaving),
             Err(words) => MembershipReport { complaint: Some(words), ..MembershipReport::default() },
         }
@@ -106,7 +109,7 @@ impl MembershipClient {
     pub async fn lock(&mut self) -> MemberLock {
         match (self.renewed, &self.refused) {
             (Some(at), _) if at.elapsed() < RENEW_EVERY => MemberLock::Mine,
-            (None, Some((at, _))) if at.elapsed() < ASK_AGAIN => MemberLock::Other,
+            (None, Some((at, _))) if at.elapsed() < LOOK_AGAIN => MemberLock::Other,
             (None, None) => MemberLock::Free,
             // Due, or asked for before.
             (Some(_), _) | (None, Some(_)) => self.take_lock().await.unwrap_or(MemberLock::Free),

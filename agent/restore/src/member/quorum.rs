@@ -3,13 +3,13 @@
 //! Network. What it writes to etcd is decided elsewhere.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use etcd_client::{Compare, CompareOp, GetOptions, PutOptions, Txn, TxnOp, TxnOpResponse};
 use lifeboat_etcd::client::{EtcdEndpoint, MemberClient, TlsFiles};
 use lifeboat_etcd::error::EtcdError;
 use lifeboat_etcd::hash_kv::{MemberHashError, fetch_hash, time_to_hash};
 use lifeboat_etcd::status::{Member, MemberStatus, fetch_member};
+use lifeboat_master::waits::LOOK_AGAIN;
 
 use super::decision::{ClusterReport, PeerHealthReport};
 
@@ -20,7 +20,6 @@ const LOCK_SECONDS: i64 = 120;
 /// Etcd elects a leader within two of its election timeouts, a second each unless set, and members learn of it one
 /// after the other.
 const LOOKS_DURING_ELECTION: usize = 4;
-const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
 
 /// What a run writes into the lock: the member's name, and what tells its runs apart.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -96,7 +95,7 @@ impl QuorumClient {
             if seen.as_ref().is_ok_and(|cluster| cluster.others.iter().all(|other| other.complaint.is_none())) {
                 return seen;
             }
-            tokio::time::sleep(BETWEEN_LOOKS).await;
+            tokio::time::sleep(LOOK_AGAIN).await;
         }
         self.observe(own_urls).await
     }

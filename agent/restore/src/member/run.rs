@@ -1,109 +1,61 @@
-//! Looks, has `decide_member` say the one next thing, does it, and looks again: as a unit of the host (`restore
-//! run-member`), or within the supervisor of etcd's pod.
+//! Looks, has `decide_member` say the one next thing, does it, and looks again: in a unit of the host, or in the
+//! supervisor of etcd's pod.
 
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 use lifeboat_crds::journal::MemberRecord;
 use lifeboat_crds::mark::Outcome;
-use lifeboat_crds::order::RestoreId;
 use lifeboat_crds::restore::MemberEnd;
 use lifeboat_etcd::client::{EtcdEndpoint, MemberClient};
 use lifeboat_etcd::status::fetch_member;
-use lifeboat_executor::JournalFile;
-use lifeboat_master::data_volume::layout::PRIVATE;
-use lifeboat_master::data_volume::member_run::{MemberRunDirectory, MemberRunRequest, summarize_journal};
+use lifeboat_master::data_volume::command_result::{CommandOutcome, CommandResult};
+use lifeboat_master::data_volume::journal::JournalFile;
+use lifeboat_master::data_volume::layout::EtcdDirectories;
+use lifeboat_master::data_volume::member_run::{MemberRunDirectory, MemberRunRequest};
+use lifeboat_master::data_volume::new_data::remove_old_data;
 use lifeboat_master::host::crash_point::crash_point;
-use lifeboat_master::host::crashsafe;
-use lifeboat_master::node::NodeArguments;
-use lifeboat_process::logging::{LogArguments, start_logging};
+use lifeboat_master::runtime::ControlPlaneRuntime;
+use lifeboat_master::runtime::error::{EffectResult, HostControlError, transient_error};
+use lifeboat_master::waits::LOOK_AGAIN;
 use lifeboat_protocol::member::{
     EtcdProcessState, MemberDirectoryState, MemberEffect, MemberHostState, MemberJournalSummary, MemberLock,
     MemberStep, ObservedMemberRun, decide_member,
 };
+use lifeboat_protocol::next_step::{DataSide, EtcdClients};
+use lifeboat_protocol::observed::EtcdState;
 use tokio_util::sync::CancellationToken;
 
-use super::control::EtcdControl;
 use super::membership::{MembershipClient, MembershipReport};
-use super::placed_data::PlacedData;
 use super::quorum::transfer_leadership;
 use super::safety_snapshot::take_snapshot;
-use super::static_pods::StaticPodControl;
+use crate::data_trees::DataTrees;
 use crate::host_restores::HostRestoreError;
-use crate::host_restores::administrator::{CANCEL, ExecutorProgress};
-use crate::host_restores::executor_files::ExecutorFiles;
-use crate::host_restores::launch::{ExecutorKind, launch_executor, notify_ready, remove_unit};
+use crate::host_restores::administrator::CANCEL;
 use crate::host_restores::local_status::find_open;
-use crate::host_restores::restore_host::discover_restore_host;
+use crate::host_restores::progress::{ProgressWriter, read_give_up_reason};
 
-const LOOK_AGAIN: Duration = Duration::from_millis(500);
-const TRY_AGAIN: Duration = Duration::from_secs(2);
-/// How often the others are asked before it is believed that they cannot spare the member: an election takes a second
-/// or two.
-const ASKED: usize = 4;
 /// Longest from the beginning to the removal of the member; then everything is left as it was.
 const PREPARE_WITHIN: Duration = Duration::from_secs(15 * 60);
 
-/// Flags of `restore run-member`.
-#[derive(Debug, clap::Args)]
-pub struct RunMemberArguments {
-    /// ID of the re-initialisation that was started on this master.
-    #[arg(long, value_name = "ID")]
-    restore: RestoreId,
-    #[command(flatten)]
-    site: NodeArguments,
-}
-
-/// After an error the journal cannot be used any more in this process: start it again.
-pub async fn run(arguments: RunMemberArguments, cancel: &CancellationToken) -> Result<(), HostRestoreError> {
-    let RunMemberArguments { restore: id, site } = arguments;
-    let _ = start_logging(&LogArguments { log_format: None, log_level: "info".to_owned() });
-    let site = discover_restore_host(site).await?;
-    site.need_static_pods()?;
-    let data = PlacedData::of(&site.place, &id);
-    let directory = data.directory.clone();
-    let asked = directory.asked()?;
-    let asked = asked.ok_or_else(|| {
-        HostRestoreError::Refused(format!("no re-initialisation with ID {id} was started on this master"))
-    })?;
-    let journal = JournalFile::open(&directory.journal(), &directory.lock())?;
-    notify_ready();
-    if directory.end()?.is_none() {
-        let problems = || HostRestoreError::Refused(site.node.discovery().problems.join("; "));
-        let own = site.node.view.endpoint.as_ref().ok_or_else(problems)?;
-        let mut member_run = MemberRun::new(&id, asked, own, StaticPodControl::of(&site, data), journal);
-        let Some(end) = member_run.carry_out(cancel).await? else { return Ok(()) };
-        directory.write_end(&end)?;
-    }
-    ExecutorFiles::of(&site.node.state_dir, &id).forget()?;
-    Ok(remove_unit(ExecutorKind::Member.unit()).await?)
-}
-
-pub async fn launch_here(arguments: RunMemberArguments) -> Result<(), HostRestoreError> {
-    let RunMemberArguments { restore, site } = arguments;
-    launch_executor(&discover_restore_host(site).await?, ExecutorKind::Member, &restore).await
-}
-
-pub struct MemberRun<'s, C> {
-    id: &'s RestoreId,
+pub struct MemberRun<'r> {
+    directory: MemberRunDirectory,
     asked: MemberRunRequest,
-    control: C,
+    trees: DataTrees,
+    runtime: &'r mut dyn ControlPlaneRuntime,
     own: EtcdEndpoint,
     others: MembershipClient,
     journal: JournalFile<MemberRecord>,
-    ledger: MemberJournalSummary,
-    /// Time that the run had taken when this executor began, and when that was.
-    spent: (Duration, Instant),
     stopped: Option<Instant>,
     /// When etcd was started as the new member, or this executor began.
     joining: Instant,
     /// The lead was handed on, as far as it could be: a failure costs an election, no more.
     handed_on: bool,
-    progress: ExecutorProgress,
+    progress: ProgressWriter,
 }
 
 struct MemberObservation {
-    sight: MembershipReport,
+    peers: MembershipReport,
     lock: MemberLock,
     host: MemberHostState,
     called_off: Option<String>,
@@ -111,167 +63,141 @@ struct MemberObservation {
 
 impl MemberObservation {
     fn why(&self) -> String {
-        let why = self.called_off.as_ref().or(self.sight.complaint.as_ref());
+        let why = self.called_off.as_ref().or(self.peers.complaint.as_ref());
         why.cloned().unwrap_or_else(|| "another member is being re-initialised".to_owned())
     }
 }
 
-impl<'s, C: EtcdControl> MemberRun<'s, C> {
-    pub fn new(
-        id: &'s RestoreId,
+impl<'r> MemberRun<'r> {
+    /// Nobody else works on the run from here on. `own` is this master's etcd.
+    pub fn open(
+        place: &EtcdDirectories,
+        directory: &MemberRunDirectory,
         asked: MemberRunRequest,
         own: &EtcdEndpoint,
-        control: C,
-        journal: JournalFile<MemberRecord>,
-    ) -> Self {
-        let spent = journal.entries().last().map_or(0, |entry| entry.elapsed_millis);
-        Self {
-            id,
-            others: MembershipClient::new(own, asked.endpoints.clone(), &control.data().place.own),
+        runtime: &'r mut dyn ControlPlaneRuntime,
+    ) -> Result<Self, HostRestoreError> {
+        Ok(Self {
+            journal: JournalFile::open(directory.root())?,
+            trees: DataTrees::new(place.clone(), directory.staging_area(place)),
+            others: MembershipClient::new(own, asked.endpoints.clone(), &place.own),
+            progress: ProgressWriter::new(directory.root()),
+            directory: directory.clone(),
             own: own.clone(),
-            control,
+            runtime,
             asked,
-            ledger: summarize_journal(journal.entries()),
-            journal,
-            spent: (Duration::from_millis(spent), Instant::now()),
             stopped: None,
             joining: Instant::now(),
             handed_on: false,
-            progress: ExecutorProgress::default(),
-        }
+        })
     }
 
     /// Does all of it but to write the end down; nothing where this process is to stop before.
     /// After an error carry it out anew.
     pub async fn carry_out(&mut self, cancel: &CancellationToken) -> Result<Option<MemberEnd>, HostRestoreError> {
-        match self.run(cancel).await? {
-            Some(outcome) => self.finish(outcome).await.map(Some),
-            None if self.directory().is_void() => self.give_way().await.map(Some),
-            None => Ok(None),
+        while !self.directory.is_void() {
+            if cancel.is_cancelled() {
+                return Ok(None);
+            }
+            let look = match self.look().await {
+                Ok(look) => look,
+                Err(error) => {
+                    self.trouble(&error).await;
+                    continue;
+                }
+            };
+            match decide_member(&self.observed(&look)) {
+                MemberStep::Refuse(_) | MemberStep::Record(MemberRecord::Ended { outcome: Outcome::RolledBack }) => {
+                    self.progress.gives_up(&look.why());
+                    self.record(MemberRecord::Ended { outcome: Outcome::RolledBack })?;
+                }
+                MemberStep::Record(record) => self.record(record)?,
+                MemberStep::Carry(effect) => {
+                    self.tell(doing(effect));
+                    crash_point(format_args!("Before({})", name(effect)));
+                    match self.carry(effect, &look.peers).await {
+                        Ok(()) => crash_point(format_args!("After({})", name(effect))),
+                        Err(error) => self.trouble(&error).await,
+                    }
+                }
+                MemberStep::Wait(wait) => {
+                    let more = look.peers.complaint.map(|words| format!(" ({words})")).unwrap_or_default();
+                    self.tell(&format!("{wait}{more}"));
+                    tokio::time::sleep(LOOK_AGAIN).await;
+                }
+                MemberStep::Rest(outcome) => return self.finish(outcome).await.map(Some),
+            }
         }
-    }
-
-    fn directory(&self) -> &MemberRunDirectory {
-        &self.control.data().directory
+        self.give_way().await.map(Some)
     }
 
     fn name(&self) -> &str {
-        &self.control.data().place.own.name
+        &self.trees.place().own.name
     }
 
     async fn own_client(&self) -> Option<MemberClient> {
         MemberClient::connect(&self.own).await.ok()
     }
 
-    /// To the end; nothing where this process is to stop before, or the cluster is no more.
-    async fn run(&mut self, cancel: &CancellationToken) -> Result<Option<Outcome>, HostRestoreError> {
-        while !cancel.is_cancelled() && !self.directory().is_void() {
-            let look = match self.look().await {
-                Ok(look) => look,
-                Err(words) => {
-                    self.trouble(words).await;
-                    continue;
-                }
-            };
-            let next = decide_member(&self.seen(&look));
-            match next {
-                MemberStep::Record(record) => {
-                    if record == (MemberRecord::Ended { outcome: Outcome::RolledBack }) {
-                        self.remember(&look.why())?;
-                    }
-                    self.record(record)?;
-                }
-                MemberStep::Refuse(_) => {
-                    self.remember(&look.why())?;
-                    self.record(MemberRecord::Ended { outcome: Outcome::RolledBack })?;
-                }
-                MemberStep::Carry(effect) => {
-                    self.tell(doing(effect).to_owned());
-                    crash_point(format_args!("Before({})", name(effect)));
-                    match self.carry(effect, &look).await {
-                        Ok(()) => crash_point(format_args!("After({})", name(effect))),
-                        Err(words) => self.trouble(words).await,
-                    }
-                }
-                MemberStep::Wait(wait) => {
-                    let more = look.sight.complaint.map(|words| format!(" ({words})")).unwrap_or_default();
-                    self.tell(format!("{wait}{more}"));
-                    tokio::time::sleep(LOOK_AGAIN).await;
-                }
-                MemberStep::Rest(outcome) => return Ok(Some(outcome)),
-            }
-        }
-        Ok(None)
-    }
-
-    fn elapsed(&self) -> Duration {
-        self.spent.0 + self.spent.1.elapsed()
-    }
-
     fn record(&mut self, record: MemberRecord) -> Result<(), HostRestoreError> {
-        self.journal.append(record, self.elapsed())?;
-        self.ledger = self.ledger.with(record);
+        self.journal.append(record)?;
         tracing::info!(?record, "recorded");
         Ok(())
     }
 
-    fn remember(&self, why: &str) -> Result<(), HostRestoreError> {
-        Ok(crashsafe::replace_file(&self.directory().why(), why.as_bytes(), PRIVATE)?)
-    }
-
-    fn tell(&mut self, doing: String) {
-        if self.progress.doing != doing || self.progress.trouble.is_some() {
-            tracing::info!("{doing}");
-            self.control.tell(&doing);
-            self.progress = ExecutorProgress { doing, trouble: None, time: Timestamp::now() };
-            self.progress.write(self.directory().root());
+    fn tell(&mut self, doing: &str) {
+        if self.progress.doing(doing) {
+            self.answer_command();
         }
     }
 
-    async fn trouble(&mut self, words: String) {
-        if self.progress.trouble.as_ref() != Some(&words) {
-            tracing::warn!("{words}");
-            self.progress = ExecutorProgress { trouble: Some(words), time: Timestamp::now(), ..self.progress.clone() };
-            self.control.tell(&self.progress.words());
-            self.progress.write(self.directory().root());
+    async fn trouble(&mut self, error: &HostControlError) {
+        if self.progress.trouble(&error.words) {
+            self.answer_command();
         }
-        tokio::time::sleep(TRY_AGAIN).await;
+        tokio::time::sleep(LOOK_AGAIN).await;
     }
 
-    async fn look(&mut self) -> Result<MemberObservation, String> {
-        let etcd = self.control.etcd()?;
-        self.stopped = match etcd {
-            EtcdProcessState::Runs => None,
-            EtcdProcessState::Stopped => self.stopped.or_else(|| Some(Instant::now())),
-        };
-        let may_lead = self.ledger.begun.is_some() && !self.ledger.removing && etcd == EtcdProcessState::Runs;
-        let leads = may_lead && !self.handed_on && self.leads().await;
-        let mut sight = self.others.look(&self.asked.cluster_id, leads, self.ledger.removing).await;
-        for _ in 1..ASKED {
-            if self.ledger.removing || sight.complaint.is_none() {
-                break;
-            }
-            tokio::time::sleep(LOOK_AGAIN).await;
-            sight = self.others.look(&self.asked.cluster_id, leads, self.ledger.removing).await;
+    /// Whoever gave a command reads in `command-result` how far it is; unless a restore took its place, and answered.
+    fn answer_command(&self) {
+        if !self.asked.by_command || self.directory.is_void() {
+            return;
         }
-        let lock = if sight.complaint.is_none() { self.others.lock().await } else { MemberLock::Free };
-        let placed = self.control.data().member().map_err(|error| error.to_string())?;
-        let initial_cluster = sight.initial_cluster(self.name());
+        let words = self.progress.last().words();
+        let result =
+            CommandResult::new("reinitialize", CommandOutcome::Running, words, self.asked.time, Timestamp::now());
+        if let Err(error) = result.write(&self.trees.place().command_result()) {
+            tracing::error!(%error, "command-result cannot be written");
+        }
+    }
+
+    async fn look(&mut self) -> Result<MemberObservation, HostControlError> {
+        let MemberJournalSummary { begun, removing, .. } = *self.journal.summary();
+        let state = self.runtime.look()?;
+        // One that something would start again is not stopped.
+        let is_stopped = state.etcd == EtcdState::Stopped && state.held;
+        let etcd = if is_stopped { EtcdProcessState::Stopped } else { EtcdProcessState::Runs };
+        self.stopped = is_stopped.then(|| self.stopped.unwrap_or_else(Instant::now));
+        let leads = begun.is_some() && !removing && !is_stopped && !self.handed_on && self.leads().await;
+        let peers = self.others.look(&self.asked.cluster_id, leads, removing).await;
+        let lock = if peers.complaint.is_none() { self.others.lock().await } else { MemberLock::Free };
+        let placed = self.trees.placed_member().map_err(transient_error)?;
+        let area = self.trees.directory();
         let host = MemberHostState {
             etcd,
             placed,
-            manifest_joins: initial_cluster.is_some_and(|list| self.control.joins(&list)),
-            snapshot: self.directory().snapshot().exists() || self.directory().proven().exists(),
-            hash_equal: self.compare(&sight, etcd, placed).await,
+            manifest_joins: peers.initial_cluster(self.name()).is_some_and(|list| self.runtime.joins(&list)),
+            snapshot: area.snapshot_before().exists() || area.proven().exists(),
+            hash_equal: if is_stopped { None } else { self.compare(&peers, placed).await },
         };
-        let called_off = if self.ledger.removing { None } else { self.called_off(lock)? };
-        Ok(MemberObservation { sight, lock, host, called_off })
+        let called_off = if removing { None } else { self.called_off(lock)? };
+        Ok(MemberObservation { peers, lock, host, called_off })
     }
 
-    fn seen<'a>(&self, look: &'a MemberObservation) -> ObservedMemberRun<'a> {
+    fn observed<'a>(&self, look: &'a MemberObservation) -> ObservedMemberRun<'a> {
         ObservedMemberRun {
-            journal: self.ledger,
-            cluster: look.sight.seen(),
+            journal: *self.journal.summary(),
+            cluster: look.peers.seen(),
             lock: look.lock,
             host: look.host,
             stopped_for: self.stopped.map(|at| at.elapsed()).unwrap_or_default(),
@@ -288,114 +214,126 @@ impl<'s, C: EtcdControl> MemberRun<'s, C> {
         status.is_ok_and(|status| status.is_leader() && status.cluster_id.to_string() == self.asked.cluster_id)
     }
 
-    async fn compare(
-        &self,
-        sight: &MembershipReport,
-        etcd: EtcdProcessState,
-        placed: MemberDirectoryState,
-    ) -> Option<bool> {
-        let is_new = self.ledger.started.is_some() && placed == MemberDirectoryState::Of(self.ledger.started?);
-        let (_, is_learner) = sight.entry()?;
-        if !is_new || is_learner || self.ledger.rejoined || etcd == EtcdProcessState::Stopped {
+    async fn compare(&self, peers: &MembershipReport, placed: MemberDirectoryState) -> Option<bool> {
+        let MemberJournalSummary { started, rejoined, .. } = *self.journal.summary();
+        let (_, is_learner) = peers.entry()?;
+        if placed != MemberDirectoryState::Of(started?) || is_learner || rejoined {
             return None;
         }
         self.others.is_equal(&self.own_client().await?).await
     }
 
-    fn called_off(&self, lock: MemberLock) -> Result<Option<String>, String> {
-        let wished = self.directory().root().join(CANCEL).try_exists().map_err(|error| error.to_string())?;
-        if wished {
+    fn called_off(&self, lock: MemberLock) -> Result<Option<String>, HostControlError> {
+        if self.directory.root().join(CANCEL).try_exists().map_err(transient_error)? {
             return Ok(Some("it was called off".to_owned()));
         }
-        let lifeboat = self.control.data().place.own_directory();
-        let open = match find_open(&lifeboat) {
+        let open = match find_open(&self.trees.place().own_directory()) {
             // etcd's pod may run as a user that may not look there; whoever gave the command did.
-            Err(_) if !C::WAITS_FOR_TURN => None,
-            found => found.map_err(|error| error.to_string())?,
+            Err(_) if self.asked.by_command => None,
+            found => found.map_err(transient_error)?,
         };
         if let Some(id) = open {
             return Ok(Some(format!("restore {id} of all masters is under way on this master")));
         }
-        if !C::WAITS_FOR_TURN && lock == MemberLock::Other {
+        // Whoever gave a command waits for the answer; an executor of the host waits for its turn.
+        if self.asked.by_command && lock == MemberLock::Other {
             return Ok(Some(format!(
                 "{} is being re-initialised now: one member at a time; try again when that is done",
                 self.others.holder()
             )));
         }
-        let trouble = self.progress.trouble.as_ref().unwrap_or(&self.progress.doing);
-        let is_late = self.elapsed() > PREPARE_WITHIN;
+        let last = self.progress.last();
+        let trouble = last.trouble.as_ref().unwrap_or(&last.doing);
+        let is_late = self.journal.elapsed() > PREPARE_WITHIN;
         Ok(is_late.then(|| format!("it could not start within {} minutes: {trouble}", PREPARE_WITHIN.as_secs() / 60)))
     }
 
-    async fn carry(&mut self, effect: MemberEffect, look: &MemberObservation) -> Result<(), String> {
+    async fn carry(&mut self, effect: MemberEffect, peers: &MembershipReport) -> EffectResult {
         match effect {
-            MemberEffect::TakeLock => self.others.take_lock().await.map(drop),
-            MemberEffect::DropLock => {
-                self.others.drop_lock().await;
-                Ok(())
-            }
+            MemberEffect::TakeLock => _ = self.others.take_lock().await.map_err(transient_error)?,
+            MemberEffect::DropLock => self.others.drop_lock().await,
             MemberEffect::TakeSnapshot => {
-                let client = self.others.any().await?;
-                take_snapshot(&self.control.data().place, self.directory(), &client, look.sight.db_size).await
+                let client = self.others.any().await.map_err(transient_error)?;
+                let taken = take_snapshot(self.trees.place(), self.trees.directory(), &client, peers.db_size).await;
+                taken.map_err(transient_error)?;
             }
             MemberEffect::MoveLeader => {
                 self.handed_on = true;
                 if let Some(own) = self.own_client().await {
                     transfer_leadership(&own).await;
                 }
-                Ok(())
             }
-            MemberEffect::Stop => self.control.stop().await,
-            MemberEffect::StartOld => self.control.put_back().await,
-            MemberEffect::Remove(id) => self.others.remove(id).await,
-            MemberEffect::AddLearner => self.others.add().await,
-            MemberEffect::MoveAside => self.control.data().move_aside().map_err(|error| error.to_string()),
+            MemberEffect::Stop => {
+                if !self.runtime.look()?.manifests_saved {
+                    self.runtime.save()?;
+                }
+                self.runtime.hold().await?;
+                self.runtime.stop_clients().await?;
+                self.runtime.stop_etcd().await?;
+            }
+            MemberEffect::StartOld => self.runtime.start_all(DataSide::Old).await?,
+            MemberEffect::Remove(id) => self.others.remove(id).await.map_err(transient_error)?,
+            MemberEffect::AddLearner => self.others.add().await.map_err(transient_error)?,
+            MemberEffect::MoveAside => self.trees.move_aside().map_err(transient_error)?,
             MemberEffect::WriteManifest => {
-                let list = look.sight.initial_cluster(self.name());
-                self.control.set_members(&list.ok_or("the list of etcd members is not known")?)
+                let unknown = || transient_error("the list of etcd members is not known");
+                self.runtime.set_members(&peers.initial_cluster(&self.trees.place().own.name).ok_or_else(unknown)?)?;
             }
+            // An API server on a learner would only fail, and be started ever more seldom.
             MemberEffect::Start => {
                 self.joining = Instant::now();
-                self.control.start_etcd().await
+                self.runtime.start_alone(EtcdClients::Configured).await?;
             }
             // Refused until it has caught up.
-            MemberEffect::Promote(id) => self.others.promote(id).await,
+            MemberEffect::Promote(id) => self.others.promote(id).await.map_err(transient_error)?,
         }
+        Ok(())
+    }
+
+    /// Starts what is still away, if anything is.
+    async fn give_back(&mut self, data: DataSide) -> EffectResult {
+        if self.runtime.look()?.given_back {
+            return Ok(());
+        }
+        self.runtime.start_all(data).await?;
+        if data == DataSide::New && !self.runtime.look()?.is_all_there() {
+            self.runtime.restart_kubelet().await?;
+        }
+        Ok(())
     }
 
     /// Starts what is still away, removes what is no longer needed, and says how it ended, in this order.
     async fn finish(&mut self, outcome: Outcome) -> Result<MemberEnd, HostRestoreError> {
+        let rejoined = outcome == Outcome::Committed;
+        self.give_back(if rejoined { DataSide::New } else { DataSide::Old }).await?;
+        remove_old_data(self.trees.directory())?;
         let name = self.name();
-        let failed = HostRestoreError::Failed;
-        let (rejoined, message) = match outcome {
-            Outcome::Committed => {
-                self.control.start_clients().await.map_err(failed)?;
-                let member = self.ledger.started.map(|id| id.to_string()).unwrap_or_default();
-                let away =
-                    self.away().map(|away| format!("; it was away for {} s", away.as_secs())).unwrap_or_default();
-                let words = format!("{name} votes again, as member {member}, with the content of the others{away}");
-                (true, words)
-            }
-            Outcome::RolledBack => {
-                self.control.put_back().await.map_err(failed)?;
-                let why = std::fs::read_to_string(self.directory().why()).unwrap_or_default();
-                (false, format!("{name} was not re-initialised: {why}"))
-            }
+        let message = if rejoined {
+            let member = self.journal.summary().started.map(|id| id.to_string()).unwrap_or_default();
+            let away = self.away().map(|away| format!("; it was away for {} s", away.as_secs())).unwrap_or_default();
+            format!("{name} votes again, as member {member}, with the content of the others{away}")
+        } else {
+            format!("{name} was not re-initialised: {}", read_give_up_reason(self.directory.root()).unwrap_or_default())
         };
-        self.control.data().tidy_up()?;
-        self.tell(message.clone());
-        Ok(MemberEnd { restore_id: self.id.to_string(), rejoined, message: message.chars().take(4_096).collect() })
+        Ok(self.end(rejoined, &message))
     }
 
     /// All members were restored from a file meanwhile: what runs here belongs to the new cluster, and what was taken
     /// out of the kubelet's sight is given back. The old data stays: it may be the last of its kind.
     async fn give_way(&mut self) -> Result<MemberEnd, HostRestoreError> {
-        self.control.put_back().await.map_err(HostRestoreError::Failed)?;
-        let old = self.directory().old();
+        self.give_back(DataSide::Old).await?;
+        let old = self.trees.directory().old();
         let kept = if old.exists() { format!("; its old data lies in {}", old.display()) } else { String::new() };
-        let message = format!("all members were restored from a file, this one too{kept}");
-        self.tell(message.clone());
-        Ok(MemberEnd { restore_id: self.id.to_string(), rejoined: false, message })
+        Ok(self.end(false, &format!("all members were restored from a file, this one too{kept}")))
+    }
+
+    fn end(&mut self, rejoined: bool, message: &str) -> MemberEnd {
+        self.tell(message);
+        MemberEnd {
+            restore_id: self.directory.id().to_string(),
+            rejoined,
+            message: message.chars().take(4_096).collect(),
+        }
     }
 
     fn away(&self) -> Option<Duration> {

@@ -6,9 +6,8 @@ use lifeboat_archives::partial_file::PartialFileError;
 use lifeboat_archives::snapshot_file::{SaveError, SaveOptions, prove_member, save_snapshot};
 use lifeboat_etcd::client::MemberClient;
 use lifeboat_master::data_volume::error::DataVolumeError;
-use lifeboat_master::data_volume::layout::{EtcdDirectories, PRIVATE};
-use lifeboat_master::data_volume::member_run::MemberRunDirectory;
-use lifeboat_master::data_volume::new_data::check_space;
+use lifeboat_master::data_volume::layout::{EtcdDirectories, PRIVATE, StagingArea};
+use lifeboat_master::data_volume::new_data::{check_space, check_space_with_snapshot};
 use lifeboat_master::host::crashsafe;
 use tokio_util::sync::CancellationToken;
 
@@ -17,13 +16,13 @@ const WITHIN: std::time::Duration = std::time::Duration::from_secs(100);
 /// Takes it, and keeps it where there is room for it beside the data that the member gets from the others.
 pub async fn take_snapshot(
     place: &EtcdDirectories,
-    directory: &MemberRunDirectory,
+    directory: &StagingArea,
     client: &MemberClient,
     db_size: u64,
 ) -> Result<(), String> {
     let words = |error: DataVolumeError| error.to_string();
     let save = SaveOptions { transfer: WITHIN, require_leader: true };
-    let file = directory.snapshot();
+    let file = directory.snapshot_before();
     if may_keep_snapshot(place, db_size).map_err(words)? {
         match save_snapshot(client, save, &file, &TaskProgress::default(), &CancellationToken::new()).await {
             // Whoever else writes here may have been quicker; once the member has left it would be too late.
@@ -43,7 +42,7 @@ pub async fn take_snapshot(
 /// go on nor go back.
 fn may_keep_snapshot(place: &EtcdDirectories, db_size: u64) -> Result<bool, DataVolumeError> {
     check_space(place, db_size)?;
-    Ok(check_space(place, db_size.saturating_mul(2)).is_ok())
+    Ok(check_space_with_snapshot(place, db_size).is_ok())
 }
 
 #[cfg(test)]

@@ -12,8 +12,8 @@ use lifeboat_master::data_volume::new_data::check_space;
 use lifeboat_master::host::guard_directory::GuardDirectory;
 use lifeboat_master::host::space::read_space;
 use lifeboat_master::node::LocalMaster;
+use lifeboat_master::runtime::joining_manifest::joining_manifest;
 
-use super::manifest::joining_manifest;
 use crate::host_restores::under_way::refuse_while_busy;
 use crate::member::decision::{ClusterReport, PeerHealthReport, check_alarms, check_leaving, own_entry};
 use crate::member::quorum::{QuorumClient, find_endpoints};

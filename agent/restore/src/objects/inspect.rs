@@ -16,12 +16,13 @@ use lifeboat_crds::signing::SignatureState;
 use lifeboat_crds::{BackupId, EtcdBackupLocation, Reason, label};
 use lifeboat_etcd::status::{Member, MemberStatus, fetch_member};
 use lifeboat_master::host::fingerprint::read_fingerprints;
+use lifeboat_master::waits::STORE_ANSWERS_WITHIN;
 use lifeboat_storage::ObjectStore;
 use tokio_util::sync::CancellationToken;
 
 use super::changes::SnapshotChanges;
 use super::comparing::{ComparedSnapshot, count_changes};
-use super::{MANIFEST_READ_TIMEOUT, PlannedRequest, RestoreAgent, RestoreTaskError};
+use super::{PlannedRequest, RestoreAgent, RestoreTaskError};
 use crate::cluster::findings::{InspectionFacts, RequestForm, plan_findings, plan_report, refused_safety};
 use crate::cluster::safety::{find_refusal_of_etcd, find_refusal_of_location};
 use crate::host_restores::HostRestoreError;
@@ -132,7 +133,7 @@ impl RestoreAgent {
             .map_err(|error: lifeboat_crds::identifier::InvalidBackupId| refused(error.to_string()))?;
         let known = self.keyring.current().await.known;
         let manifests =
-            ClusterManifests { store: store.as_ref(), cluster, known: &known, patience: MANIFEST_READ_TIMEOUT, cancel };
+            ClusterManifests { store: store.as_ref(), cluster, known: &known, patience: STORE_ANSWERS_WITHIN, cancel };
         manifests.fetch(&id).await.map_err(|error| refused(error.to_string()))
     }
 

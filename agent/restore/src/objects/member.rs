@@ -2,8 +2,6 @@
 //! through to its end, by an executor of this host, or by etcd's own pod where that obeys commands (Lifeboat's
 //! supervisor, Kublr).
 
-use std::time::Duration;
-
 use jiff::Timestamp;
 use lifeboat_crds::finding::code_of_plan;
 use lifeboat_crds::order::RestoreId;
@@ -13,6 +11,7 @@ use lifeboat_master::data_volume::command_result::CommandOutcome;
 use lifeboat_master::data_volume::layout::EtcdDirectories;
 use lifeboat_master::data_volume::member_run::MemberRunDirectory;
 use lifeboat_master::node::LocalMaster;
+use lifeboat_master::waits::LOOK_AGAIN;
 use lifeboat_protocol::member::CATCH_UP;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -21,8 +20,6 @@ use super::{RestoreAgent, RestoreTaskError};
 use crate::member::beginning::{MemberRunAuthor, begin_member_run, check_member_run};
 use crate::member::command::{answer_to_command, forget_answer, is_given, wait_until_voting, write_command};
 use crate::member::survey::survey_member;
-
-const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 fn is_approved(namespace: &str, restore: &EtcdRestore, plan: &RestorePlan) -> bool {
     let name = restore.metadata.name.as_deref().unwrap_or_default();
@@ -176,7 +173,7 @@ fn stopped() -> RestoreTaskError {
 async fn rest(cancel: &CancellationToken) -> Result<(), RestoreTaskError> {
     tokio::select! {
         () = cancel.cancelled() => Err(stopped()),
-        () = tokio::time::sleep(LOOK_EVERY) => Ok(()),
+        () = tokio::time::sleep(LOOK_AGAIN) => Ok(()),
     }
 }
 

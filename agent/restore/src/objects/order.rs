@@ -8,7 +8,6 @@ use lifeboat_crds::restore::OrderReport;
 use lifeboat_crds::{EtcdMember, Reason, whole_seconds};
 use lifeboat_etcd::api_servers::count_api_servers;
 use lifeboat_executor::{OrderDraft, StartedRestore, start_restore};
-use lifeboat_master::host::highest_revision::HighestRevision;
 
 use super::{PlannedRequest, RestoreAgent, RestoreTaskError};
 use crate::cluster::begin::{ExecutorInputs, start_executor};
@@ -16,6 +15,7 @@ use crate::cluster::keys::{HostRestoreKeys, new_restore_key};
 use crate::cluster::order::{OrderInput, compose_order};
 use crate::cluster::sealing::{fetch_serving_status, placed_cluster, seal_here};
 use crate::host_restores::HostRestoreError;
+use crate::host_restores::highest_served::highest_served;
 use crate::host_restores::local_status::read_local_status;
 use crate::host_restores::restore_host::RestoreHost;
 use crate::host_restores::under_way::refuse_while_something_waits;
@@ -37,9 +37,8 @@ impl RestoreAgent {
         let store = self.meet(&locations).await?;
         let live = fetch_serving_status(&site).await;
         let members = self.opener.fetch_members().await?;
-        let own_highest = HighestRevision::load(&site.node.state_dir).ok().and_then(|highest| highest.get());
-        let seen = members.iter().filter_map(highest_seen);
-        let highest = seen.chain(own_highest).chain(live.map(|status| status.revision)).max().unwrap_or(0);
+        let heard = members.iter().filter_map(highest_seen).chain(live.map(|status| status.revision));
+        let highest = highest_served((&site.node.state_dir, &site.place), [], heard).map_err(HostRestoreError::from)?;
         let token = hex::encode(rand::random::<[u8; 16]>());
         let placed = placed_cluster(&site)?;
         let no_data = || HostRestoreError::Refused("there is no etcd data on this master".to_owned());

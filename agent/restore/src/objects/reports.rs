@@ -13,8 +13,8 @@ use lifeboat_protocol::ProtocolPhase;
 
 use crate::cluster::plan::NAMESPACE as HOST;
 use crate::cluster::request::read_request;
-use crate::host_restores::administrator::ExecutorProgress;
 use crate::host_restores::local_status::{LocalRestoreStatus, newest_first, read_local_status};
+use crate::host_restores::progress::ExecutorProgress;
 
 /// How far a master is, for `status.nodes`. Times are those of what the executor said, so that nothing new is nothing
 /// to write.
@@ -133,7 +133,7 @@ mod tests {
     use std::time::Duration;
 
     use lifeboat_crds::journal::JournalRecord;
-    use lifeboat_executor::JournalFile;
+    use lifeboat_master::data_volume::journal::JournalFile;
 
     use super::*;
     use crate::cluster::fixture::masters;
@@ -149,11 +149,11 @@ mod tests {
         assert!(!read_history(lifeboat).is_rewinding, "the old data still serves");
         keep_request(&master.directory, &request_of_host(&master.sealed.order, "bucket")).unwrap();
         let id = master.sealed.order.restore_id.clone();
-        let mut journal = JournalFile::open(&master.directory.journal(), &master.directory.lock()).unwrap();
-        journal.append(JournalRecord::IntendServed, Duration::from_secs(1)).unwrap();
+        let mut journal = JournalFile::open(master.directory.root()).unwrap();
+        journal.append(JournalRecord::IntendServed).unwrap();
         assert!(read_history(lifeboat).is_rewinding);
         let ended = JournalRecord::Ended { restore_id: id, outcome: Outcome::RolledBack };
-        journal.append(ended, Duration::from_secs(1)).unwrap();
+        journal.append(ended).unwrap();
         assert!(!read_history(lifeboat).is_rewinding);
         let asked_for = || read_history(lifeboat).last_ended.unwrap().spec;
         assert!(asked_for().is_some());

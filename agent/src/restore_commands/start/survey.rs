@@ -53,12 +53,9 @@ impl StartSurvey {
         // A guard that somebody installed by hand has its UID from a location, so maybe from the wrong one.
         let guard = GuardDirectory::below(&site.node.state_dir).wanted()?;
         let guarded_uid = guard.filter(|guard| guard.by != GuardRequester::Hand).map(|guard| guard.cluster);
-        let told = [
-            live.as_ref().map(|live| live.revision),
-            highest_seen(site, (store, &backup.cluster.uid), keyring).await?,
-            backup.snapshot.highest_revision_seen,
-            newest.and_then(|newest| newest.snapshot.highest_revision_seen),
-        ];
+        let ordered = fetch_ordered_revisions(site, (store, &backup.cluster.uid), keyring).await?;
+        let heard = ordered.into_iter().chain(live.as_ref().map(|live| live.revision));
+        let highest = highest_served((&site.node.state_dir, &site.place), newest.into_iter().chain([backup]), heard)?;
         let facts = HostPlanFacts {
             own: facts_of(site, live.as_ref()),
             live,
@@ -69,7 +66,7 @@ impl StartSurvey {
             fingerprints: read_fingerprints(&site.node.options.root, &site.node.discovery().api_server),
             now: Timestamp::now(),
         };
-        Ok(Self { facts, highest: told.into_iter().flatten().max().unwrap_or(0) })
+        Ok(Self { facts, highest })
     }
 }
 
@@ -93,16 +90,15 @@ fn facts_of(site: &RestoreHost, live: Option<&MemberStatus>) -> MemberFacts {
     }
 }
 
-async fn highest_seen(
+/// Where the orders in the location had etcd go on from.
+async fn fetch_ordered_revisions(
     site: &RestoreHost,
     place: (&Arc<dyn ObjectStore>, &str),
     keyring: &HostKeys,
-) -> Result<Option<i64>, HostRestoreError> {
+) -> Result<Vec<i64>, HostRestoreError> {
     let keys = HostRestoreKeys { lifeboat: site.lifeboat(), entered: None, signer: keyring.signer.clone() };
-    let here = highest_served(&site.node.state_dir, &site.place)?;
     let ordered = PublishedOrders::default().read(place, (&keyring.known, &keys), &site.name).await;
     let ordered = ordered.map_err(|error| HostRestoreError::Failed(error.to_string()))?;
     // Not every order there can be proven by this host: one that says more than restores can come to is no order.
-    let there = ordered.into_iter().map(|found| found.order.bump_to).filter(|revision| *revision < LARGEST_REVISION);
-    Ok(here.into_iter().chain(there).max())
+    Ok(ordered.into_iter().map(|found| found.order.bump_to).filter(|revision| *revision < LARGEST_REVISION).collect())
 }

@@ -1,12 +1,13 @@
 //! The plan, made of what one master found out and of what is known of all.
 
 use lifeboat_crds::finding::code_of_plan;
+use lifeboat_crds::order::room_needed;
 use lifeboat_crds::restore::{ClusterRestore, DataLoss, Finding, PlanReport, PlannedBackup, RestorePlan};
 use lifeboat_crds::{Assignment, EtcdRestore, Quantity, Time};
 use sha2::{Digest, Sha256};
 
 use super::RestoreEvaluation;
-use super::findings::{PlanAuthor, PlanInput, collect_findings, room_needed};
+use super::findings::{PlanAuthor, PlanInput, collect_findings};
 use super::masters::{ListedMaster, classify_masters};
 
 /// How long the API is away when a small database is restored, seconds; the data is staged before that.
@@ -72,7 +73,7 @@ pub fn compose_plan(grounds: &PlanInput<'_>) -> RestorePlan {
         }),
         changes: report.changes.clone(),
         persistent_volumes: report.persistent_volumes.clone(),
-        disk_needed: Some(Quantity::human(u64::try_from(room_needed(report.size_bytes)).unwrap_or(0))),
+        disk_needed: Some(Quantity::human(room_needed(u64::try_from(report.size_bytes).unwrap_or(0)))),
         estimated_outage_seconds: Some(estimate_outage(masters.taking_part.len(), report.size_bytes)),
         // Drawn with the order.
         bump_to: None,

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use jiff::{SignedDuration, Timestamp};
 use lifeboat_crds::finding::FindingKind;
 use lifeboat_crds::location::AccessMode;
+use lifeboat_crds::order::{WAL_ROOM, room_needed};
 use lifeboat_crds::restore::{AffectedVolumes, ClusterRestore, Finding, PlanReport, RestartKubelets, SafetyBackup};
 use lifeboat_crds::{ConditionType, EtcdBackup, EtcdRestore, Quantity};
 
@@ -22,14 +23,6 @@ use crate::{TrackedAgent, after};
 
 /// From this age on a backup is remarked upon.
 pub(super) const OLD: SignedDuration = SignedDuration::from_hours(24);
-/// What stays free beside the restored data, bytes.
-const RESERVE: i64 = 512 * 1024 * 1024;
-
-/// Room that a master needs on its data's file system: the unpacked file, the data made of it, the log; tenths of the
-/// size.
-pub fn room_needed(size: i64) -> i64 {
-    (size.max(0) / 10).saturating_mul(22).saturating_add(RESERVE)
-}
 
 /// What a plan rests on.
 #[derive(Clone, Copy, Debug)]
@@ -78,8 +71,7 @@ pub(super) fn collect_findings(grounds: &PlanInput<'_>, masters: &RestorePartici
     all.extend(nobody(taking_part));
     all.extend(unsettled(report, lost));
     all.extend(versions(&report.etcd_version, taking_part));
-    let needed = room_needed(report.size_bytes);
-    all.extend(taking_part.iter().filter_map(|master| no_room(master, report.size_bytes, needed)));
+    all.extend(taking_part.iter().filter_map(|master| no_room(master, report.size_bytes)));
     all.extend(old_backup(grounds));
     all.extend(taking_part.iter().filter_map(|master| near_quota(master, report.size_bytes)));
     all.extend(no_safety(request));
@@ -225,18 +217,15 @@ fn versions(backup: &str, taking_part: &[ListedMaster<'_>]) -> Vec<Finding> {
     words.into_iter().map(|words| Finding::new(FindingKind::VersionMismatch, words)).collect()
 }
 
-fn no_room(master: &ListedMaster<'_>, size: i64, needed: i64) -> Option<Finding> {
+fn no_room(master: &ListedMaster<'_>, size: i64) -> Option<Finding> {
     let free = master.facts()?.free_bytes.as_ref()?.data_dir?;
-    let human = |bytes: i64| Quantity::human(u64::try_from(bytes).unwrap_or(0));
-    (free < needed).then(|| {
+    let [size, free] = [size, free].map(|bytes| u64::try_from(bytes).unwrap_or(0));
+    (free < room_needed(size)).then(|| {
+        let [needed, size, wal, free] = [room_needed(size), size, WAL_ROOM, free].map(Quantity::human);
         let words = format!(
-            "{}: etcd's data volume needs {} of free space (2.2 × the snapshot's {}, plus {}), and {} are free; \
-             `lifeboat restore cleanup` there shows the old data of earlier restores",
+            "{}: etcd's data volume needs {needed} of free space (twice the snapshot's {size}, plus {wal}), and {free} \
+             are free; `lifeboat restore cleanup` there shows the old data of earlier restores",
             master.node,
-            human(needed),
-            human(size),
-            human(RESERVE),
-            human(free)
         );
         Finding::new(FindingKind::NoRoom, words)
     })

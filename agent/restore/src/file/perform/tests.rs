@@ -4,17 +4,17 @@ use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 
 use lifeboat_etcd::server::{LINES, RealEtcd, program};
-use lifeboat_master::data_volume::directories::{inode_number, rename_durably};
+use lifeboat_master::data_volume::directories::inode_number;
 use lifeboat_master::data_volume::exclusive_access::lock_database;
 use lifeboat_master::data_volume::layout::MemberAddress;
 use lifeboat_master::host::tools::EtcdMinorVersion;
-use rustix::fs::RenameFlags;
 use sha2::Digest;
 
 use super::*;
-use crate::file::journal::find_kept_data;
 use crate::file::members::{MemberSources, StoredMembership};
 use crate::file::order::{FileOrderInput, OrderSnapshot, create_order};
+use crate::host_restores::highest_served::highest_served;
+use crate::host_restores::kept_data::kept_paths;
 
 const PEER: &str = "https://10.0.0.1:2380";
 
@@ -137,6 +137,9 @@ async fn a_file_of_every_line_is_restored_once_and_never_again() {
         bench.put(&file, &order);
         assert!(matches!(bench.perform(), Err(FileRestoreError::DoneBefore)), "{line}");
         assert_eq!(live_cluster(&bench.place).unwrap(), Some(second.cluster_id()));
+        // A restore that was taken back has overwritten what the last one said.
+        std::fs::remove_file(bench.place.result()).unwrap();
+        assert_eq!(highest_served((bench.dir.path(), &bench.place), [], []).unwrap(), order.bump_to);
     }
 }
 
@@ -209,12 +212,12 @@ async fn a_reinitialisation_that_waited_is_void_after_a_restore_and_its_data_is_
     std::fs::write(place.command(), "reinitialize\n").unwrap();
     bench.put(&file, &order);
     assert!(matches!(bench.perform(), Ok(FileRestoreOutcome::Restored { .. })));
-    let [(_, run)] = &open_runs(&place.own_directory()).unwrap()[..] else { panic!("not one run") };
+    let [run] = &open_runs(&place.own_directory()).unwrap()[..] else { panic!("not one run") };
     assert!(run.is_void(), "its executor would wait for the old cluster");
-    assert!(!place.command().exists() && run.old().join("member").exists());
+    assert!(!place.command().exists() && run.staging_area(place).old().join("member").exists());
     let answer = CommandResult::read(&place.command_result()).unwrap().unwrap();
     assert!(answer.outcome == CommandOutcome::Failed && answer.message.contains("restored"), "{answer:?}");
-    assert_eq!(find_kept_data(place).unwrap(), [run.old()]);
+    assert_eq!(kept_paths(place).unwrap(), [run.staging_area(place).old()]);
 }
 
 #[tokio::test]
@@ -234,7 +237,7 @@ async fn one_whose_journal_cannot_be_read_is_put_aside_whole() {
     std::fs::remove_dir_all(directory.old_rejoin()).unwrap();
     assert!(matches!(bench.perform(), Ok(FileRestoreOutcome::Restored { .. })));
     assert!(!place.rejoin_directory().exists() && directory.old_rejoin().join("old/member").exists());
-    assert_eq!(find_kept_data(place).unwrap(), [directory.old_rejoin()]);
+    assert_eq!(kept_paths(place).unwrap(), [directory.old_rejoin()]);
 }
 
 #[tokio::test]
@@ -465,11 +468,11 @@ fn the_old_data_of_every_restore_is_kept() {
         for path in [directory.old().join("member"), directory.old_wal.clone().unwrap()] {
             std::fs::create_dir_all(path).unwrap();
         }
-        write_records(&place, &id, &[ended(&id, Outcome::Committed)]).unwrap();
+        begin_journal(&directory.root, &[ended(&id, Outcome::Committed)]).unwrap();
         assert!(was_restored(&place, &id).unwrap());
     }
     remove_unused_staging(&place).unwrap();
-    let kept = find_kept_data(&place).unwrap();
+    let kept = kept_paths(&place).unwrap();
     assert_eq!(kept.len(), 8, "{kept:?}");
 }
 
@@ -488,7 +491,7 @@ fn a_file_in_place_of_the_data_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     let place = EtcdDirectories::in_directory(dir.path());
     std::fs::write(place.member(), "x").unwrap();
-    assert!(DataTrees::new(place, "restore").look(None).is_err());
+    assert!(DataTrees::new(place.clone(), place.directory("restore")).look(None).is_err());
 }
 
 #[test]

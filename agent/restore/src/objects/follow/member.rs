@@ -6,8 +6,9 @@ use lifeboat_master::data_volume::member_run::{MemberRunDirectory, open_runs, st
 
 use super::{RestoreFollower, is_called_off};
 use crate::host_restores::HostRestoreError;
-use crate::host_restores::administrator::{CANCEL, ExecutorProgress, write_administrator_request};
-use crate::host_restores::launch::{ExecutorKind, is_locked, launch_executor};
+use crate::host_restores::administrator::{CANCEL, write_administrator_request};
+use crate::host_restores::launch::{ExecutorKind, is_running, launch_executor};
+use crate::host_restores::progress::ExecutorProgress;
 use crate::host_restores::restore_host::RestoreHost;
 use crate::objects::RestoreTaskError;
 use crate::objects::reports::progress_at;
@@ -16,9 +17,10 @@ impl RestoreFollower {
     /// Tells whether something goes on.
     pub(super) async fn follow_members(&mut self, site: &RestoreHost) -> Result<bool, RestoreTaskError> {
         let open = open_runs(&site.lifeboat()).map_err(HostRestoreError::from)?;
-        for (id, run) in &open {
+        for run in &open {
+            let id = run.id();
             let Some(asked) = run.asked().map_err(HostRestoreError::from)? else { continue };
-            if !asked.by_command && !is_locked(&run.lock()).map_err(HostRestoreError::from)? {
+            if !asked.by_command && !is_running(run.root()).map_err(HostRestoreError::from)? {
                 launch_executor(site, ExecutorKind::Member, id).await?;
             }
             let Some(seen) = self.seen.as_ref().filter(|_| asked.namespace == self.restorer.namespace) else {
@@ -41,5 +43,5 @@ impl RestoreFollower {
 
 fn progress_of(node: &NodeName, run: &MemberRunDirectory) -> NodeProgress {
     let told = ExecutorProgress::read(run.root());
-    progress_at(node, Some(step_of(&run.ledger())), None, told.as_ref())
+    progress_at(node, Some(step_of(&run.summary())), None, told.as_ref())
 }

@@ -8,16 +8,15 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use lifeboat_master::control_plane::pods::ETCD;
-use lifeboat_master::data_volume::layout::EtcdDirectories;
-use lifeboat_master::data_volume::new_data::DataOwner;
-use lifeboat_master::host::child::child_command;
-use lifeboat_master::host::host_launch::host_launch_of;
-use lifeboat_master::host::static_pod::parse_static_pod;
+use crate::control_plane::pods::ETCD;
+use crate::data_volume::layout::EtcdDirectories;
+use crate::data_volume::new_data::DataOwner;
+use crate::host::child::child_command;
+use crate::host::host_launch::host_launch_of;
+use crate::host::static_pod::parse_static_pod;
+use crate::waits::LOOK_OFTEN;
 use lifeboat_protocol::next_step::EtcdClients;
 use rustix::process::{Pid, Signal, kill_process};
-
-const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
 /// How etcd is started: as its manifest says, but on the data of `place` and without its container, by the data's
 /// owner.
@@ -97,7 +96,7 @@ fn run(mut command: Command, tell: &Sender<io::Result<u32>>, asked: &Receiver<Du
         if kill_at.is_some_and(|at| Instant::now() >= at) {
             let _ = child.kill();
         }
-        match asked.recv_timeout(LOOK_AGAIN) {
+        match asked.recv_timeout(LOOK_OFTEN) {
             Ok(patience) => {
                 terminate(&child);
                 kill_at = Some(Instant::now() + patience);
@@ -106,7 +105,7 @@ fn run(mut command: Command, tell: &Sender<io::Result<u32>>, asked: &Receiver<Du
             Err(RecvTimeoutError::Disconnected) => {
                 // Nobody holds it any more.
                 kill_at = kill_at.or(Some(Instant::now()));
-                std::thread::sleep(LOOK_AGAIN);
+                std::thread::sleep(LOOK_OFTEN);
             }
         }
     }
@@ -140,7 +139,7 @@ mod tests {
         let begun = Instant::now();
         while Path::new(&process).exists() {
             assert!(begun.elapsed() < Duration::from_secs(10), "{process} goes on");
-            tokio::time::sleep(LOOK_AGAIN).await;
+            tokio::time::sleep(LOOK_OFTEN).await;
         }
         assert!(StandaloneEtcd::start(Command::new("/nonexistent/etcd")).is_err());
     }
@@ -151,7 +150,7 @@ mod tests {
         command.args(["-c", "exit 7"]);
         let own = StandaloneEtcd::start(command).unwrap();
         while own.runs() {
-            tokio::time::sleep(LOOK_AGAIN).await;
+            tokio::time::sleep(LOOK_OFTEN).await;
         }
         assert!(own.end(Duration::ZERO).await.contains('7'));
     }

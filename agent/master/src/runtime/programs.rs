@@ -3,31 +3,25 @@
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use lifeboat_executor::{EffectResult, HostControlError};
-use lifeboat_master::control_plane::pods::ETCD;
-use lifeboat_master::control_plane::processes::{self, RunningPrograms, end_on_thread};
+use crate::control_plane::pods::ETCD;
+use crate::control_plane::processes::{self, RunningPrograms, end_on_thread};
 use lifeboat_protocol::observed::{ControlPlane, EtcdState};
 
-use super::error::transient_error;
+use super::error::{EffectResult, HostControlError, transient_error};
+use crate::waits::{StopGrace, wait_until};
 
-/// An API server that does not listen any more serves nobody, and is not waited for while it drains its connections for
-/// half a minute. Before it stops listening it takes itself off a list in etcd, which needs a quorum: where the other
-/// masters were quicker it would try for as long.
-const RESTORE_CLIENT_STOP_GRACE: Duration = Duration::from_secs(2);
-/// etcd ends within half a second, but for the one that leads: it looks seven seconds for another that would take the
-/// lead, and all others end too. What counts of its data is fsynced.
-pub const RESTORE_ETCD_STOP_GRACE: Duration = Duration::from_millis(500);
 /// Within which a reader of the data lets go of it by itself.
 const LETS_GO_WITHIN: Duration = Duration::from_millis(500);
 const STRANGER_PATIENCE: Duration = Duration::from_secs(5);
-pub const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Debug)]
 pub struct ProgramFinder {
+    /// Of the data in place, and of that aside.
     pub directories: [Vec<PathBuf>; 2],
     pub api_server: SocketAddr,
+    pub grace: StopGrace,
 }
 
 impl ProgramFinder {
@@ -38,39 +32,28 @@ impl ProgramFinder {
     /// Ends API server, controller-manager and scheduler.
     pub async fn end_clients(&self) -> EffectResult {
         let clients = self.look()?.clients.into_values().flatten().collect();
-        end_on_thread(clients, RESTORE_CLIENT_STOP_GRACE, Some(self.api_server)).await.map_err(transient_error)
+        end_on_thread(clients, self.grace.clients, Some(self.api_server)).await.map_err(transient_error)
     }
 
     pub async fn end_etcd(&self) -> EffectResult {
-        end_on_thread(self.look()?.etcd, RESTORE_ETCD_STOP_GRACE, None).await.map_err(transient_error)
+        end_on_thread(self.look()?.etcd, self.grace.etcd, None).await.map_err(transient_error)
     }
 
     /// Ends whatever else has files of the data open.
     pub async fn end_data_users(&self) -> EffectResult {
         // A backup that reads the database lets go of it as soon as etcd has ended.
-        self.wait_until(LETS_GO_WITHIN, |running| Ok(running.strangers.is_empty())).await?;
+        wait_until(LETS_GO_WITHIN, || self.look().map(|running| running.strangers.is_empty())).await?;
         end_on_thread(self.look()?.strangers, STRANGER_PATIENCE, None).await.map_err(transient_error)
-    }
-
-    /// Gives what was started time to come; whether it did. What does not run then is seen by the next look.
-    pub async fn wait_until(
-        &self,
-        patience: Duration,
-        is_there: impl Fn(&RunningPrograms) -> Result<bool, HostControlError> + Send,
-    ) -> Result<bool, HostControlError> {
-        let begun = Instant::now();
-        while !is_there(&self.look()?)? {
-            if begun.elapsed() > patience {
-                return Ok(false);
-            }
-            tokio::time::sleep(LOOK_AGAIN).await;
-        }
-        Ok(true)
     }
 }
 
 /// What runs of the programs that use etcd. `programs` are those that have a manifest here, etcd's among them. Pure.
-pub fn control_plane(programs: &[String], running: &RunningPrograms, etcd: EtcdState, held: bool) -> ControlPlane {
+pub(super) fn control_plane(
+    programs: &[String],
+    running: &RunningPrograms,
+    etcd: EtcdState,
+    held: bool,
+) -> ControlPlane {
     let mut clients = programs.iter().filter(|program| *program != ETCD).peekable();
     if clients.peek().is_none() {
         // Nothing of it belongs to this master: all of it is there while etcd is, until that is to go.
@@ -85,7 +68,7 @@ pub fn control_plane(programs: &[String], running: &RunningPrograms, etcd: EtcdS
 
 #[cfg(test)]
 mod tests {
-    use lifeboat_master::control_plane::processes::HostProcess;
+    use crate::control_plane::processes::HostProcess;
 
     use super::*;
 

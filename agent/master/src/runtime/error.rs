@@ -1,7 +1,17 @@
 //! What could not be seen or done on this master, told apart by whether trying again may help.
 
-use lifeboat_executor::HostControlError;
-use lifeboat_master::control_plane::pods::StaticPodFilesError;
+use crate::control_plane::pods::StaticPodFilesError;
+
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{words}")]
+pub struct HostControlError {
+    /// What, and what to do about it.
+    pub words: String,
+    /// Trying again cannot help.
+    pub is_permanent: bool,
+}
+
+pub type EffectResult = Result<(), HostControlError>;
 
 pub fn permanent_error(words: impl Into<String>) -> HostControlError {
     HostControlError { words: words.into(), is_permanent: true }

@@ -15,18 +15,13 @@ use lifeboat_protocol::next_step::DataSide;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use super::programs::LOOK_AGAIN;
+use crate::waits::{ANSWERS_WITHIN, LOOK_OFTEN, STARTS_WITHIN};
 
-/// A member that serves its peers answers them at once.
-const ANSWERS_WITHIN: Duration = Duration::from_secs(1);
 /// Within which the etcd of a member whose turn it is listens, if it is started at all.
 const LISTENS_WITHIN: Duration = Duration::from_secs(5);
 /// Between two members whose etcds are restarted: until the one before has ended its own, that one looks as if it
 /// served already.
 const APART: Duration = Duration::from_millis(500);
-/// Within which it then serves, unless its database is so large that waiting seven seconds for each peer takes no
-/// longer.
-const SERVES_WITHIN: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Debug, Default)]
 pub struct StartTurn {
@@ -49,8 +44,9 @@ enum PredecessorState {
 /// Whether this member starts, `unchanged` after something was seen to happen with those before. Pure.
 fn is_come(before: &[PredecessorState], unchanged: Duration) -> bool {
     if before.contains(&PredecessorState::Starts) {
-        // Whoever comes between waits for that one too.
-        return unchanged >= SERVES_WITHIN;
+        // Whoever comes between waits for that one too; unless its database is so large that waiting seven seconds for
+        // each peer takes no longer.
+        return unchanged >= STARTS_WITHIN;
     }
     !before.contains(&PredecessorState::Away) || unchanged >= LISTENS_WITHIN
 }
@@ -77,7 +73,7 @@ impl StartTurn {
             if is_come(&seen, changed.elapsed()) {
                 return;
             }
-            tokio::time::sleep(LOOK_AGAIN).await;
+            tokio::time::sleep(LOOK_OFTEN).await;
         }
     }
 

@@ -2,27 +2,24 @@
 //! back.
 
 use std::path::PathBuf;
-use std::time::Duration;
 
+use crate::control_plane::kubelet::find_kubelet_obstacle;
+use crate::control_plane::pods::{API_SERVER, PresentManifests, StaticPodFiles};
+use crate::control_plane::services::ServiceManager;
+use crate::host::files::HostRoot;
 use async_trait::async_trait;
-use lifeboat_etcd::quota::is_near_quota;
-use lifeboat_executor::{EffectResult, HostControlError};
-use lifeboat_master::control_plane::kubelet::find_kubelet_obstacle;
-use lifeboat_master::control_plane::pods::{API_SERVER, PresentManifests, StaticPodFiles};
-use lifeboat_master::control_plane::processes::RunningPrograms;
-use lifeboat_master::control_plane::services::ServiceManager;
-use lifeboat_master::host::files::HostRoot;
 use lifeboat_protocol::next_step::{DataSide, EtcdClients};
 use lifeboat_protocol::observed::EtcdState;
 
 use super::api_server::wait_ready;
-use super::error::{copy_error, permanent_error, transient_error};
+use super::error::{EffectResult, HostControlError, copy_error, permanent_error, transient_error};
+use super::joining_manifest::{joining_manifest, with_existing_cluster_state};
 use super::programs::{ProgramFinder, control_plane};
-use super::runtime::{ControlPlaneRuntime, ControlPlaneState, note_kubelet};
 use super::start_turn::StartTurn;
-
-/// Within which a kubelet starts what it is given; what is not there then is looked for again.
-pub const KUBELET_STARTS_WITHIN: Duration = Duration::from_secs(20);
+use super::{ControlPlaneRuntime, ControlPlaneState, note_kubelet};
+use crate::data_volume::layout::PRIVATE;
+use crate::host::crashsafe;
+use crate::waits::{STARTS_WITHIN, wait_until};
 
 #[derive(Debug)]
 pub struct StaticPodRuntime {
@@ -30,9 +27,10 @@ pub struct StaticPodRuntime {
     pub services: ServiceManager,
     pub programs: ProgramFinder,
     pub turn: StartTurn,
-    pub restore: PathBuf,
-    pub database: PathBuf,
-    pub quota: Option<i64>,
+    /// The directory of the change.
+    pub directory: PathBuf,
+    /// etcd's `member` directory.
+    pub member: PathBuf,
 }
 
 /// Whether nothing can come back by itself. An etcd that was to run alone and does not is one that the kubelet may
@@ -42,6 +40,15 @@ fn is_held(followed: PresentManifests, etcd: EtcdState) -> bool {
 }
 
 impl StaticPodRuntime {
+    /// The manifest of a first master lists that one alone: with an emptied data directory it would begin a cluster.
+    fn keep_from_beginning(&self) -> EffectResult {
+        if self.member.try_exists().map_err(transient_error)? {
+            return Ok(());
+        }
+        let text = with_existing_cluster_state(&self.pods.etcd().map_err(copy_error)?).map_err(permanent_error)?;
+        self.pods.put_etcd(&text).map_err(copy_error)
+    }
+
     /// Ends what has lost its manifest and runs still, as after a restore that was called off in this very moment: a
     /// kubelet that gets a manifest back while it ends that pod takes more than a minute to start it again.
     async fn end_what_ends(&self) -> EffectResult {
@@ -61,11 +68,8 @@ impl ControlPlaneRuntime for StaticPodRuntime {
         self.pods.check_copyable().map_err(copy_error)
     }
 
-    fn log_of_etcd(&self) -> &'static str {
-        "`crictl logs`, /var/log/pods"
-    }
-
-    fn look(&self, running: &RunningPrograms) -> Result<ControlPlaneState, HostControlError> {
+    fn look(&self) -> Result<ControlPlaneState, HostControlError> {
+        let running = &self.programs.look()?;
         let (is_alone, followed) = (self.pods.is_alone(), self.pods.followed().map_err(transient_error)?);
         let etcd = match running.etcd.first() {
             None => EtcdState::Stopped,
@@ -75,6 +79,8 @@ impl ControlPlaneRuntime for StaticPodRuntime {
         let held = is_held(followed, etcd);
         Ok(ControlPlaneState {
             etcd,
+            etcd_process: running.etcd.first().map(|process| process.id),
+            strangers: !running.strangers.is_empty(),
             control_plane: control_plane(&self.pods.programs().map_err(transient_error)?, running, etcd, held),
             held,
             given_back: self.pods.are_manifests_back().map_err(transient_error)?,
@@ -90,22 +96,34 @@ impl ControlPlaneRuntime for StaticPodRuntime {
         self.pods.hold().map_err(transient_error)
     }
 
+    async fn stop_clients(&mut self) -> EffectResult {
+        self.programs.end_clients().await
+    }
+
     async fn stop_etcd(&mut self) -> EffectResult {
         self.pods.hold().map_err(transient_error)?;
         self.programs.end_etcd().await
     }
 
+    fn joins(&self, initial_cluster: &str) -> bool {
+        self.pods.etcd().is_ok_and(|text| joining_manifest(&text, initial_cluster).as_ref() == Ok(&text))
+    }
+
+    /// In the copy of its manifest. What that was stays beside it, for people.
+    fn set_members(&mut self, initial_cluster: &str) -> EffectResult {
+        let text = self.pods.etcd().map_err(copy_error)?;
+        crashsafe::create_new(&self.directory.join("etcd-before.yaml"), text.as_bytes(), PRIVATE)
+            .map_err(transient_error)?;
+        self.pods.put_etcd(&joining_manifest(&text, initial_cluster).map_err(permanent_error)?).map_err(copy_error)
+    }
+
     async fn start_alone(&mut self, clients: EtcdClients) -> Result<bool, HostControlError> {
-        // A kubelet that was told of a manifest while it stops that very pod waits long before it starts it anew. No
-        // API server runs on any master: what this one sees first is the new data, so it need not be restarted again.
+        // A kubelet that was told of a manifest while it stops that very pod waits long before it starts it anew.
+        // Where all masters are restored, what this one sees first is the new data: it need not be restarted again.
         self.restart_kubelet().await?;
         self.turn.wait_for_turn(DataSide::New).await;
-        // A database near its quota is defragmented while etcd runs alone. Its own manifest would have it ended
-        // meanwhile, so it is started again with that one afterwards.
-        let size = std::fs::metadata(&self.database).map(|metadata| metadata.len()).unwrap_or(0);
-        let clients = if is_near_quota(size, self.quota) { EtcdClients::Loopback } else { clients };
         self.pods.start_alone(clients).map_err(copy_error)?;
-        self.programs.wait_until(KUBELET_STARTS_WITHIN, |running| Ok(!running.etcd.is_empty())).await
+        wait_until(STARTS_WITHIN, || self.programs.look().map(|running| !running.etcd.is_empty())).await
     }
 
     async fn start_all(&mut self, data: DataSide) -> EffectResult {
@@ -114,6 +132,7 @@ impl ControlPlaneRuntime for StaticPodRuntime {
             // and a kubelet tries again ten seconds later.
             self.stop_etcd().await?;
         }
+        self.keep_from_beginning()?;
         if !self.pods.has_own_etcd().map_err(transient_error)? {
             self.end_what_ends().await?;
             // As for an etcd that is started alone.
@@ -128,26 +147,56 @@ impl ControlPlaneRuntime for StaticPodRuntime {
         // The others end themselves where no API server answers, and a kubelet starts them again ten seconds later.
         // Until then they would only take processors from it.
         if self.pods.programs().map_err(transient_error)?.iter().any(|program| program == API_SERVER)
-            && !wait_ready(self.programs.api_server, KUBELET_STARTS_WITHIN).await
+            && !wait_ready(self.programs.api_server, STARTS_WITHIN).await
         {
             tracing::info!("the API server does not answer yet; starting the other components anyway");
         }
         self.pods.start_all().map_err(transient_error)?;
-        self.programs
-            .wait_until(KUBELET_STARTS_WITHIN, |running| Ok(self.look(running)?.is_all_there()))
-            .await
-            .map(drop)
+        wait_until(STARTS_WITHIN, || self.look().map(|state| state.is_all_there())).await.map(drop)
     }
 
     async fn restart_kubelet(&mut self) -> EffectResult {
         self.services.restart_kubelet().await.map_err(transient_error)?;
-        note_kubelet(&self.restore)
+        note_kubelet(&self.directory)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::path::Path;
+
     use super::*;
+    use crate::waits::StopGrace;
+
+    #[tokio::test]
+    async fn an_emptied_master_that_is_given_up_gets_no_manifest_that_begins_a_cluster() {
+        let root = tempfile::tempdir().unwrap();
+        let followed = root.path().join("manifests/etcd.yaml");
+        std::fs::create_dir(root.path().join("manifests")).unwrap();
+        let etcd = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/data/kubeadm/v1.35/etcd.yaml");
+        std::fs::copy(etcd, &followed).unwrap();
+        let (directory, api_server) = (root.path().join("change"), ([127, 0, 0, 1], 1).into());
+        let mut runtime = StaticPodRuntime {
+            pods: StaticPodFiles::new(root.path().join("manifests"), &directory),
+            services: ServiceManager::None,
+            programs: ProgramFinder { directories: [vec![], vec![]], api_server, grace: StopGrace::ONE_MASTER },
+            turn: StartTurn::default(),
+            directory,
+            member: root.path().join("member"),
+        };
+        let before = std::fs::read_to_string(&followed).unwrap();
+        assert!(!runtime.look().unwrap().held, "the kubelet would start it");
+        runtime.save().unwrap();
+        runtime.hold().await.unwrap();
+        assert!(!followed.exists() && runtime.look().unwrap().held);
+        runtime.keep_from_beginning().unwrap();
+        runtime.pods.start_all().unwrap();
+        let after = std::fs::read_to_string(&followed).unwrap();
+        assert!(after.contains("--initial-cluster-state=existing") && !before.contains("existing"));
+        assert!(runtime.joins("master-1=https://10.0.0.11:2380"));
+        runtime.set_members("a=b,c=d").unwrap();
+        assert!(runtime.joins("a=b,c=d") && !runtime.joins("a=b"));
+    }
 
     #[test]
     fn a_manifest_that_the_kubelet_has_not_obeyed_yet_is_held_by_nobody() {

@@ -6,10 +6,10 @@
 
 use std::path::{Path, PathBuf};
 
-use lifeboat_master::control_plane::services::UNITS;
-use lifeboat_master::data_volume::error::DataVolumeError;
-use lifeboat_master::host::crashsafe::{self, sync_directory, sync_parent};
-use lifeboat_master::host::optional_file::none_if_missing;
+use crate::control_plane::services::UNITS;
+use crate::data_volume::error::DataVolumeError;
+use crate::host::crashsafe::{self, sync_directory, sync_parent};
+use crate::host::optional_file::none_if_missing;
 
 const FILE: &str = "hold";
 const DROP_IN: &str = "lifeboat-hold.conf";

@@ -6,10 +6,10 @@
 //!
 //! Its startup probe waits longer: etcd 3.6, and 3.5 from 3.5.19 on, is not ready while it is a learner.
 
-use lifeboat_master::host::arguments::parse_arguments;
-use lifeboat_master::host::pod_document::PodDocument;
-use lifeboat_master::host::probes::{AT_START, LineNotes, extend_probes};
-use lifeboat_master::host::static_pod::{StaticPod, parse_static_pod};
+use crate::host::arguments::parse_arguments;
+use crate::host::pod_document::PodDocument;
+use crate::host::probes::{AT_START, LineNotes, extend_probes};
+use crate::host::static_pod::{StaticPod, parse_static_pod};
 
 const MEMBERS: &str = "--initial-cluster=";
 const STATE: &str = "--initial-cluster-state=";

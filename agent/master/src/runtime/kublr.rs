@@ -2,30 +2,27 @@
 //! stopped and held together; etcd alone is run by the executor itself.
 
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use crate::control_plane::pods::{API_SERVER, StaticPodFiles};
+use crate::control_plane::processes::{HostProcess, RunningPrograms};
+use crate::control_plane::services::{fetch_units, systemctl};
+use crate::control_plane::units::KublrUnits;
+use crate::data_volume::exclusive_access::find_listening_address;
+use crate::data_volume::layout::EtcdDirectories;
+use crate::host::tools::{EtcdMinorVersion, find_server};
 use async_trait::async_trait;
-use lifeboat_executor::{EffectResult, HostControlError};
-use lifeboat_master::control_plane::pods::{API_SERVER, StaticPodFiles};
-use lifeboat_master::control_plane::processes::{HostProcess, RunningPrograms};
-use lifeboat_master::control_plane::services::{fetch_units, systemctl};
-use lifeboat_master::control_plane::units::KublrUnits;
-use lifeboat_master::data_volume::exclusive_access::find_listening_address;
-use lifeboat_master::data_volume::layout::EtcdDirectories;
-use lifeboat_master::host::tools::{EtcdMinorVersion, find_server};
 use lifeboat_protocol::next_step::{DataSide, EtcdClients};
 use lifeboat_protocol::observed::{ControlPlane, EtcdState};
 
-use super::error::{copy_error, permanent_error, transient_error};
+use super::error::{EffectResult, HostControlError, copy_error, permanent_error, transient_error};
 use super::hold::ServiceHold;
-use super::programs::{LOOK_AGAIN, ProgramFinder, RESTORE_ETCD_STOP_GRACE, control_plane};
-use super::runtime::{ControlPlaneRuntime, ControlPlaneState, note_kubelet};
+use super::programs::{ProgramFinder, control_plane};
 use super::standalone_etcd::{StandaloneEtcd, etcd_command};
 use super::start_turn::{StartTurn, address_of};
+use super::{ControlPlaneRuntime, ControlPlaneState, note_kubelet};
+use crate::waits::{LOOK_AGAIN, STARTS_WITHIN, wait_until};
 
-/// Within which an etcd that is started opens its data.
-const OPENS_WITHIN: Duration = Duration::from_secs(20);
-const REST: Duration = Duration::from_secs(2);
 /// Within which Kublr starts everything. What is begun again sooner is stopped again first, and would never be there.
 const KUBLR_STARTS_WITHIN: Duration = Duration::from_secs(300);
 /// A host that knows a name says so at once.
@@ -40,7 +37,8 @@ pub struct KublrRuntime {
     pub hold: ServiceHold,
     pub programs: ProgramFinder,
     pub turn: StartTurn,
-    pub restore: PathBuf,
+    /// The directory of the change.
+    pub directory: PathBuf,
     pub place: EtcdDirectories,
     pub peer_urls: Vec<String>,
     pub tools_dir: PathBuf,
@@ -79,9 +77,32 @@ impl KublrRuntime {
         )))
     }
 
+    fn state_with(&self, running: &RunningPrograms) -> Result<ControlPlaneState, HostControlError> {
+        let own = self.alone.as_ref().filter(|own| own.runs()).map(StandaloneEtcd::id);
+        let etcd = how_etcd_runs(&running.etcd, own);
+        let is_on = self.hold.is_on().map_err(transient_error)?;
+        let has_conditions = self.hold.has_conditions().map_err(transient_error)?;
+        let held = is_on && has_conditions;
+        let seen = control_plane(&self.pods.programs().map_err(transient_error)?, running, etcd, held);
+        Ok(ControlPlaneState {
+            etcd,
+            etcd_process: running.etcd.first().map(|process| process.id),
+            strangers: !running.strangers.is_empty(),
+            control_plane: match seen {
+                // Containers go on for a while without the services that keep them running, as after a stop that was
+                // cut off.
+                ControlPlane::All if has_conditions && !held => ControlPlane::Some,
+                ControlPlane::All | ControlPlane::Some | ControlPlane::None => seen,
+            },
+            held,
+            given_back: !is_on && !has_conditions,
+            manifests_saved: self.pods.is_saved(),
+        })
+    }
+
     async fn end_own(&mut self) {
         if let Some(own) = self.alone.take() {
-            own.end(RESTORE_ETCD_STOP_GRACE).await;
+            own.end(self.programs.grace.etcd).await;
         }
     }
 }
@@ -99,29 +120,8 @@ impl ControlPlaneRuntime for KublrRuntime {
         Ok(())
     }
 
-    fn log_of_etcd(&self) -> &'static str {
-        "`journalctl -u lifeboat-restore`"
-    }
-
-    fn look(&self, running: &RunningPrograms) -> Result<ControlPlaneState, HostControlError> {
-        let own = self.alone.as_ref().filter(|own| own.runs()).map(StandaloneEtcd::id);
-        let etcd = how_etcd_runs(&running.etcd, own);
-        let is_on = self.hold.is_on().map_err(transient_error)?;
-        let has_conditions = self.hold.has_conditions().map_err(transient_error)?;
-        let held = is_on && has_conditions;
-        let seen = control_plane(&self.pods.programs().map_err(transient_error)?, running, etcd, held);
-        Ok(ControlPlaneState {
-            etcd,
-            control_plane: match seen {
-                // Containers go on for a while without the services that keep them running, as after a stop that was
-                // cut off.
-                ControlPlane::All if has_conditions && !held => ControlPlane::Some,
-                ControlPlane::All | ControlPlane::Some | ControlPlane::None => seen,
-            },
-            held,
-            given_back: !is_on && !has_conditions,
-            manifests_saved: self.pods.is_saved(),
-        })
+    fn look(&self) -> Result<ControlPlaneState, HostControlError> {
+        self.state_with(&self.programs.look()?)
     }
 
     fn save(&self) -> EffectResult {
@@ -138,10 +138,23 @@ impl ControlPlaneRuntime for KublrRuntime {
         stop(&units).await
     }
 
+    async fn stop_clients(&mut self) -> EffectResult {
+        self.programs.end_clients().await
+    }
+
     async fn stop_etcd(&mut self) -> EffectResult {
         self.end_own().await;
         // Also one whose container outlives docker.
         self.programs.end_etcd().await
+    }
+
+    fn joins(&self, _initial_cluster: &str) -> bool {
+        false
+    }
+
+    /// Kublr writes its manifests anew at every start.
+    fn set_members(&mut self, _initial_cluster: &str) -> EffectResult {
+        Err(permanent_error("on Kublr, etcd's own pod re-initialises its member: run `lifeboat etcd reinitialize`"))
     }
 
     async fn start_alone(&mut self, clients: EtcdClients) -> Result<bool, HostControlError> {
@@ -152,15 +165,13 @@ impl ControlPlaneRuntime for KublrRuntime {
         let own =
             StandaloneEtcd::start(etcd_command(&program, &manifest, &self.place, clients).map_err(permanent_error)?)
                 .map_err(transient_error)?;
-        let begun = Instant::now();
-        while begun.elapsed() < OPENS_WITHIN && self.programs.look()?.etcd.is_empty() {
-            if !own.runs() {
-                let how = own.end(Duration::ZERO).await;
-                tracing::warn!("etcd exited right after its start ({how}); its log is above");
-                tokio::time::sleep(REST).await;
-                return Ok(true);
-            }
+        wait_until(STARTS_WITHIN, || self.programs.look().map(|running| !running.etcd.is_empty() || !own.runs()))
+            .await?;
+        if !own.runs() {
+            let how = own.end(Duration::ZERO).await;
+            tracing::warn!("etcd exited right after its start ({how}); its log is above");
             tokio::time::sleep(LOOK_AGAIN).await;
+            return Ok(true);
         }
         self.alone = Some(own);
         Ok(true)
@@ -177,14 +188,14 @@ impl ControlPlaneRuntime for KublrRuntime {
         start(&units, verb).await?;
         self.hold.remove_unit_conditions().map_err(transient_error)?;
         systemctl(&["daemon-reload"]).await.map_err(transient_error)?;
-        note_kubelet(&self.restore)?;
-        self.programs.wait_until(KUBLR_STARTS_WITHIN, |running| Ok(self.look(running)?.is_all_there())).await.map(drop)
+        note_kubelet(&self.directory)?;
+        wait_until(KUBLR_STARTS_WITHIN, || self.look().map(|state| state.is_all_there())).await.map(drop)
     }
 
     async fn restart_kubelet(&mut self) -> EffectResult {
         let units = fetch_units(&self.names).await?;
         systemctl(&["restart", &units.kubelet]).await.map_err(transient_error)?;
-        note_kubelet(&self.restore)
+        note_kubelet(&self.directory)
     }
 }
 
@@ -235,9 +246,10 @@ mod tests {
     use std::process::Command;
 
     use super::*;
-    use crate::host_control::hold::tests::below;
+    use crate::runtime::hold::tests::below;
+    use crate::waits::StopGrace;
 
-    fn keeper(root: &Path) -> KublrRuntime {
+    fn runtime(root: &Path) -> KublrRuntime {
         let followed = root.join("followed");
         std::fs::create_dir_all(&followed).unwrap();
         std::fs::write(followed.join("etcd.manifest"), include_str!("../../../tests/data/kublr/etcd.manifest"))
@@ -247,9 +259,9 @@ mod tests {
             pods: StaticPodFiles::new(followed, root),
             names: String::new(),
             hold: below(root),
-            programs: ProgramFinder { directories: [vec![], vec![]], api_server },
+            programs: ProgramFinder { directories: [vec![], vec![]], api_server, grace: StopGrace::ALL_MASTERS },
             turn: StartTurn::default(),
-            restore: root.to_owned(),
+            directory: root.to_owned(),
             place: EtcdDirectories::in_directory(root),
             peer_urls: vec![],
             tools_dir: root.to_owned(),
@@ -266,41 +278,42 @@ mod tests {
     #[test]
     fn what_was_cut_off_is_neither_stopped_nor_started() {
         let root = tempfile::tempdir().unwrap();
-        let keeper = keeper(root.path());
+        let runtime = runtime(root.path());
         let stands = |ids: &[u32]| {
-            let ControlPlaneState { etcd, control_plane, held, given_back, .. } = keeper.look(&etcds(ids)).unwrap();
+            let ControlPlaneState { etcd, control_plane, held, given_back, .. } =
+                runtime.state_with(&etcds(ids)).unwrap();
             (etcd, control_plane, held, given_back)
         };
         assert_eq!(stands(&[7]), (EtcdState::Full, ControlPlane::All, false, true));
         // Services were about to be stopped.
-        keeper.hold.add_unit_conditions(&["kublr.service"]).unwrap();
+        runtime.hold.add_unit_conditions(&["kublr.service"]).unwrap();
         assert_eq!(stands(&[7]), (EtcdState::Full, ControlPlane::Some, false, false));
-        keeper.hold.turn_on().unwrap();
+        runtime.hold.turn_on().unwrap();
         assert_eq!(stands(&[7]), (EtcdState::Full, ControlPlane::None, true, false));
         assert_eq!(stands(&[]), (EtcdState::Stopped, ControlPlane::None, true, false));
         // They were about to be started.
-        keeper.hold.turn_off().unwrap();
+        runtime.hold.turn_off().unwrap();
         assert_eq!(stands(&[]), (EtcdState::Stopped, ControlPlane::None, false, false));
-        keeper.hold.remove_unit_conditions().unwrap();
+        runtime.hold.remove_unit_conditions().unwrap();
         assert_eq!(stands(&[7]), (EtcdState::Full, ControlPlane::All, false, true));
     }
 
     #[tokio::test]
     async fn only_the_etcd_that_this_executor_started_runs_alone() {
         let root = tempfile::tempdir().unwrap();
-        let mut keeper = keeper(root.path());
+        let mut runtime = runtime(root.path());
         let mut sleep = Command::new("sleep");
         sleep.arg("60");
         let own = StandaloneEtcd::start(sleep).unwrap();
         let id = own.id();
-        keeper.alone = Some(own);
-        let etcd = |keeper: &KublrRuntime, ids: &[u32]| keeper.look(&etcds(ids)).unwrap().etcd;
-        assert_eq!(etcd(&keeper, &[]), EtcdState::Alone, "it has yet to open its data");
-        assert_eq!(etcd(&keeper, &[id]), EtcdState::Alone);
-        assert_eq!(etcd(&keeper, &[id, id + 1]), EtcdState::Full, "docker started one beside it");
-        keeper.end_own().await;
-        assert_eq!(etcd(&keeper, &[id]), EtcdState::Full, "of an executor that was killed");
-        assert_eq!(etcd(&keeper, &[]), EtcdState::Stopped);
+        runtime.alone = Some(own);
+        let etcd = |runtime: &KublrRuntime, ids: &[u32]| runtime.state_with(&etcds(ids)).unwrap().etcd;
+        assert_eq!(etcd(&runtime, &[]), EtcdState::Alone, "it has yet to open its data");
+        assert_eq!(etcd(&runtime, &[id]), EtcdState::Alone);
+        assert_eq!(etcd(&runtime, &[id, id + 1]), EtcdState::Full, "docker started one beside it");
+        runtime.end_own().await;
+        assert_eq!(etcd(&runtime, &[id]), EtcdState::Full, "of an executor that was killed");
+        assert_eq!(etcd(&runtime, &[]), EtcdState::Stopped);
     }
 
     #[tokio::test]

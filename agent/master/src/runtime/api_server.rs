@@ -3,13 +3,10 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
+use crate::data_volume::exclusive_access::find_listening_address;
+use crate::waits::{ANSWERS_WITHIN, LOOK_OFTEN};
 use http::{Request, StatusCode};
 use kube::{Client, Config};
-use lifeboat_master::data_volume::exclusive_access::find_listening_address;
-
-/// One that is starting may hold an answer back; all that time is outage.
-const ANSWERS_WITHIN: Duration = Duration::from_secs(1);
-const ASK_AGAIN: Duration = Duration::from_millis(100);
 
 pub async fn wait_ready(address: SocketAddr, patience: Duration) -> bool {
     let begun = Instant::now();
@@ -19,7 +16,7 @@ pub async fn wait_ready(address: SocketAddr, patience: Duration) -> bool {
         if begun.elapsed() > patience {
             return false;
         }
-        tokio::time::sleep(ASK_AGAIN).await;
+        tokio::time::sleep(LOOK_OFTEN).await;
     }
     true
 }
