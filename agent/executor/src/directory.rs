@@ -3,7 +3,8 @@
 //! It lies in the data volume, so that a volume attached to another machine brings along what was promised. Sealing
 //! makes it whole under a name that counts for nothing, and renames: there is no half-sealed restore.
 
-use std::fs::File;
+use std::fs::{DirBuilder, File};
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
@@ -221,10 +222,12 @@ pub(crate) fn read_draft(
 }
 
 /// The directory of an order, under a name that counts for nothing.
-fn make(lifeboat: &Path, id: &RestoreId, order: &[u8], key: &RestoreKey) -> Result<PathBuf, FileWriteError> {
+fn make(lifeboat: &Path, id: &RestoreId, order: &[u8], key: &RestoreKey) -> Result<PathBuf, DataVolumeError> {
     let making = RestoreDirectory { root: lifeboat.join(format!("{SEALING}{id}")) };
     crashsafe::remove_tree(&making.root)?;
-    crashsafe::make_directory(&making.root, 0o700)?;
+    crashsafe::make_directory(lifeboat, 0o700)?;
+    // Root's own, and so the key: etcd's user must not be able to forge a decision.
+    DirBuilder::new().mode(0o700).create(&making.root).map_err(DataVolumeError::disk("made", &making.root))?;
     crashsafe::replace_file(&making.order(), order, PRIVATE)?;
     crashsafe::replace_file(&making.key(), Zeroizing::new(hex::encode(key.as_bytes())).as_bytes(), PRIVATE)?;
     Ok(making.root)

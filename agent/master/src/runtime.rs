@@ -35,6 +35,8 @@ pub struct ControlPlaneState {
     pub strangers: bool,
     /// Nothing can come back by itself, a reboot included; all but an etcd that runs alone.
     pub held: bool,
+    /// Nothing would start etcd again, whatever becomes of its clients.
+    pub etcd_held: bool,
     pub given_back: bool,
     pub manifests_saved: bool,
 }

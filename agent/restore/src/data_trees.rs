@@ -1,5 +1,5 @@
-//! The two data trees of a change, old and new: which lies in place; exchanged, locked, thrown away. Nothing else moves
-//! etcd's data. Blocking I/O.
+//! The two data trees of a change, old and new: which lies in place; exchanged, locked, thrown away. Nothing else takes
+//! etcd's data from its place. Blocking I/O.
 
 use std::path::{Path, PathBuf};
 
@@ -245,7 +245,8 @@ impl DataTrees {
         let put = |live: &Path, old: &Path, beside: &Path| {
             let Some(found) = inode_number(live)? else { return Ok(()) };
             let to = if old.exists() { beside.join(format!("left-{found}")) } else { old.to_owned() };
-            rename_durably(live, &to, RenameFlags::NOREPLACE)
+            // Without flags: NFS knows none, and no preflight of a member tries them.
+            rename_durably(live, &to, RenameFlags::empty())
         };
         // The WAL first: once `member` is gone all counts as done, and etcd would come up on the old WAL.
         if let (Some(wal), Some(old)) = (&self.place.wal_dir, &self.directory.old_wal) {

@@ -15,4 +15,5 @@ pub mod proof;
 mod released_journal;
 pub mod stage;
 pub mod tool_version;
+mod void_rejoin;
 pub mod waiting;

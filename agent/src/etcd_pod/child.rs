@@ -56,6 +56,7 @@ impl ControlPlaneRuntime for SupervisedRuntime<'_> {
             control_plane: if runs { ControlPlane::All } else { ControlPlane::None },
             strangers: false,
             held: !runs,
+            etcd_held: !runs,
             given_back: runs,
             manifests_saved: true,
         })

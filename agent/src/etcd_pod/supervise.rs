@@ -13,7 +13,7 @@ use lifeboat_master::data_volume::exclusive_access::FileLock;
 use lifeboat_master::data_volume::released_run::adopt_released_run;
 use lifeboat_master::host::arguments::variable_of;
 use lifeboat_master::host::child::child_command;
-use lifeboat_master::waits::StopGrace;
+use lifeboat_master::waits::{LOOK_AGAIN, StopGrace};
 use lifeboat_protocol::file::PendingRestore;
 use lifeboat_restore::file::perform::{FileRestoreOutcome, read_pending};
 use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, set_child_subreaper, waitpid};
@@ -27,8 +27,6 @@ use super::reinitialize::{find_run, has_new_data, reinitialize};
 use super::settings::SupervisorSettings;
 use super::work::{self, UnremovableCommand};
 
-/// How often the control files are looked at; a command is to be seen within five seconds.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
 const REPEAT_EVERY: Duration = Duration::from_secs(60);
 
 const PASSED: [(SignalKind, Signal); 6] = [
@@ -105,7 +103,7 @@ async fn before_start(
             said = Some((words, Instant::now()));
         }
         tokio::select! {
-            () = tokio::time::sleep(LOOK_EVERY) => {}
+            () = tokio::time::sleep(LOOK_AGAIN) => {}
             ended = signals.end() => return Some(ended),
         }
     }
@@ -157,7 +155,7 @@ async fn serve(
     let after_restore = work::settle_restore(settings);
     tokio::pin!(after_restore);
     let mut is_settled = false;
-    let mut look = tokio::time::interval(LOOK_EVERY);
+    let mut look = tokio::time::interval(LOOK_AGAIN);
     loop {
         tokio::select! {
             status = wait(&mut child) => return status.map(|status| Some(exit_code(status))).map_err(failed),

@@ -3,12 +3,12 @@
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::time::Duration;
 
 use jiff::Timestamp;
 use lifeboat_etcd::client::MemberClient;
 use lifeboat_master::data_volume::command_result::{CommandOutcome, CommandResult};
 use lifeboat_master::host::tools::{EtcdMinorVersion, ask_version};
+use lifeboat_master::waits::LOOK_AGAIN;
 use lifeboat_restore::file::error::FileRestoreError;
 use lifeboat_restore::file::perform::{FileRestoreJob, FileRestoreOutcome, perform_restore};
 use lifeboat_restore::file::stage::RestoreTools;
@@ -129,7 +129,7 @@ pub async fn settle_restore(settings: &SupervisorSettings) {
     let path = settings.place.result();
     let mut said = String::new();
     while read_unsettled_restore(&path).is_some() {
-        tokio::time::sleep(Duration::from_secs(1)).await;
+        tokio::time::sleep(LOOK_AGAIN).await;
         let Ok(own) = MemberClient::connect(&settings.own).await else { continue };
         match settle_after_start(&own, settings.quota, &path).await {
             Ok((result, _)) => tracing::info!("{}", result.after_start.unwrap_or_default()),

@@ -22,11 +22,13 @@ pub async fn run(arguments: RestoreRunArguments, cancel: &CancellationToken) -> 
     let mut runtime = runtime_for_member(&site, &directory)?;
     let unknown = || HostRestoreError::Refused(format!("no re-initialisation with ID {id} was started on this master"));
     let asked = directory.asked()?.ok_or_else(unknown)?;
-    let problems = || HostRestoreError::Refused(site.node.discovery().problems.join("; "));
-    let own = site.node.view.endpoint.as_ref().ok_or_else(problems)?;
-    let mut member_run = MemberRun::open(&site.place, &directory, asked, own, &mut runtime)?;
-    notify_ready();
-    if directory.end()?.is_none() {
+    if directory.end()?.is_some() {
+        notify_ready();
+    } else {
+        let problems = || HostRestoreError::Refused(site.node.discovery().problems.join("; "));
+        let own = site.node.view.endpoint.as_ref().ok_or_else(problems)?;
+        let mut member_run = MemberRun::open(&site.place, &directory, asked, own, &mut runtime)?;
+        notify_ready();
         let Some(end) = member_run.carry_out(cancel).await? else { return Ok(()) };
         directory.write_end(&end)?;
     }

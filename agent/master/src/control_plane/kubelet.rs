@@ -11,7 +11,7 @@ use crate::host::files::HostRoot;
 use crate::host::kubelet_certificate::find_ended_certificate;
 
 /// A kubelet that ends soon after each start is seen to run now and then, so it is looked at again.
-const LOOK_AGAIN: Duration = Duration::from_secs(5);
+const BETWEEN_LOOKS: Duration = Duration::from_secs(5);
 /// kubeadm's unit waits ten seconds before it starts an ended kubelet again.
 const LOOKS: u32 = 3;
 const SHOW: [&str; 3] = ["show", "--property=LoadState,ActiveState,SubState,NRestarts", "kubelet.service"];
@@ -77,7 +77,7 @@ pub async fn find_kubelet_obstacle(root: &HostRoot) -> io::Result<Option<String>
     let mut before = None;
     for look in 0..=LOOKS {
         if look > 0 {
-            tokio::time::sleep(LOOK_AGAIN).await;
+            tokio::time::sleep(BETWEEN_LOOKS).await;
         }
         let shown = if root.is_host() { ask_systemctl(&SHOW).await? } else { systemctl_on_host(&SHOW).await? };
         let unit = KubeletUnit::parse(&shown);

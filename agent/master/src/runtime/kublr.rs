@@ -95,6 +95,7 @@ impl KublrRuntime {
                 ControlPlane::All | ControlPlane::Some | ControlPlane::None => seen,
             },
             held,
+            etcd_held: held,
             given_back: !is_on && !has_conditions,
             manifests_saved: self.pods.is_saved(),
         })

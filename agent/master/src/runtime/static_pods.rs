@@ -83,6 +83,7 @@ impl ControlPlaneRuntime for StaticPodRuntime {
             strangers: !running.strangers.is_empty(),
             control_plane: control_plane(&self.pods.programs().map_err(transient_error)?, running, etcd, held),
             held,
+            etcd_held: !followed.etcd,
             given_back: self.pods.are_manifests_back().map_err(transient_error)?,
             manifests_saved: self.pods.is_saved(),
         })
@@ -136,7 +137,11 @@ impl ControlPlaneRuntime for StaticPodRuntime {
         if !self.pods.has_own_etcd().map_err(transient_error)? {
             self.end_what_ends().await?;
             // As for an etcd that is started alone.
-            self.restart_kubelet().await?;
+            match self.restart_kubelet().await {
+                // The way back depends on nothing but the manifests.
+                Err(error) if data == DataSide::Old => tracing::warn!(%error, "the kubelet was not restarted"),
+                restarted => restarted?,
+            }
             match data {
                 DataSide::Old => self.turn.wait_for_turn(data).await,
                 // It ran alone until a moment ago, on every master.

@@ -9,16 +9,13 @@ use jiff::Timestamp;
 use lifeboat_crds::journal::{ExchangedInodes, JournalRecord};
 use lifeboat_crds::mark::Outcome;
 use lifeboat_etcd::status::EtcdClusterId;
-use lifeboat_master::data_volume::command_result::{CommandOutcome, CommandResult};
-use lifeboat_master::data_volume::directories::{check_exchangeable, rename_durably};
+use lifeboat_master::data_volume::directories::check_exchangeable;
 use lifeboat_master::data_volume::error::DataVolumeError;
 use lifeboat_master::data_volume::exclusive_access::{FileLock, check_no_open_files, lock_node};
 use lifeboat_master::data_volume::identity::read_wal_head;
 use lifeboat_master::data_volume::journal::{JournalFile, begin_journal};
-use lifeboat_master::data_volume::layout::{EtcdDirectories, FileRestoreId, PRIVATE, StagingArea};
-use lifeboat_master::data_volume::member_run::open_runs;
+use lifeboat_master::data_volume::layout::{EtcdDirectories, FileRestoreId, PRIVATE};
 use lifeboat_master::data_volume::new_data::{name_old_data, remove_stand_ins};
-use lifeboat_master::data_volume::released_run::{adopt_released_run, released_wal};
 use lifeboat_master::host::crash_point::{CrashPoint, crash_point};
 use lifeboat_master::host::crashsafe::{self, sync_directory};
 use lifeboat_master::host::optional_file::none_if_missing;
@@ -28,7 +25,6 @@ use lifeboat_protocol::file::{
     DataVolumeState, FileEffect, FileRestoreStep, ObservedFileRestore, PendingRestore, decide_file, pending_restore,
 };
 use lifeboat_protocol::next_step::DataSide;
-use rustix::fs::RenameFlags;
 
 use super::error::FileRestoreError;
 use super::journal::{ended, find_unfinished_exchange, remove_unused_staging, was_restored};
@@ -38,6 +34,7 @@ use super::proof::{ProvenSnapshot, prove_snapshot};
 use super::released_journal::adopt_released_journals;
 use super::stage::{RestoreTools, StagingJob, stage_data};
 use super::tool_version::decide_tool;
+use super::void_rejoin::void_rejoin;
 use crate::data_trees::{DataLayout, DataTrees};
 
 #[derive(Debug)]
@@ -335,43 +332,6 @@ fn forget_staging(place: &EtcdDirectories) {
     if let Err(error) = remove_unused_staging(place) {
         tracing::warn!(%error, "the data staged by a restore could not be removed");
     }
-}
-
-/// What was begun in the old cluster is void in the new one, and answered. What it has put aside stays, because it may
-/// be this member's last data.
-fn void_rejoin(place: &EtcdDirectories, directory: &StagingArea) -> Result<(), FileRestoreError> {
-    if let Err(error) = adopt_released_run(place) {
-        tracing::warn!(%error, "the files of an unfinished re-initialisation could not be taken over; they are moved \
-                                aside unchanged");
-        set_aside(&place.rejoin_directory(), &directory.old_rejoin())?;
-        if let (Some(from), Some(to)) = (released_wal(place), &directory.old_rejoin_wal) {
-            set_aside(&from, to)?;
-        }
-    }
-    let now = Timestamp::now();
-    let mut begun = place.command().symlink_metadata().is_ok().then_some(now);
-    for run in open_runs(&place.own_directory())? {
-        run.make_void()?;
-        begun = run.asked()?.filter(|asked| asked.by_command).map(|asked| asked.time).or(begun);
-    }
-    if let Some(begun) = begun {
-        let words = "all members were restored from a file, this one too: nothing is left to be done".to_owned();
-        let result = CommandResult::new("reinitialize", CommandOutcome::Failed, words, begun, now);
-        result.write(&place.command_result())?;
-        if let Err(error) = crashsafe::remove_file(&place.command()) {
-            tracing::warn!(%error, "the command file could not be removed");
-        }
-        sync_directory(&place.volume)?;
-    }
-    Ok(())
-}
-
-fn set_aside(from: &Path, to: &Path) -> Result<(), FileRestoreError> {
-    if !from.exists() {
-        return Ok(());
-    }
-    crashsafe::make_directory(to.parent().unwrap_or(Path::new("/")), 0o700)?;
-    Ok(rename_durably(from, to, RenameFlags::empty())?)
 }
 
 fn write_order(path: &Path, order: &FileOrder) -> Result<(), FileRestoreError> {

@@ -228,8 +228,9 @@ impl HostControl for MasterHostControl {
             self.trees.stand_in().map_err(transient_error)?;
         }
         let laid = self.trees.look(journal.inodes).map_err(transient_error)?;
-        let ControlPlaneState { etcd, etcd_process, control_plane, strangers, held, given_back, manifests_saved } =
-            self.runtime.look()?;
+        let ControlPlaneState {
+            etcd, etcd_process, control_plane, strangers, held, given_back, manifests_saved, ..
+        } = self.runtime.look()?;
         if etcd == EtcdState::Alone && journal.phase() == ProtocolPhase::Serving {
             self.has_run = true;
             if self.trees.locks().new {

@@ -10,7 +10,7 @@ use lifeboat_master::data_volume::layout::EtcdDirectories;
 use lifeboat_master::host::highest_revision::HighestRevision;
 
 use crate::file::journal::{find_file_restores, was_restored};
-use crate::file::outcome::FileRestoreResult;
+use crate::file::outcome::{FileRestorePhase, FileRestoreResult};
 use crate::file::perform::read_order;
 
 /// By what the agent wrote down here, where earlier restores had etcd go on from, what `backups` note, and what was
@@ -20,9 +20,11 @@ pub fn highest_served<'m>(
     backups: impl IntoIterator<Item = &'m Manifest>,
     heard: impl IntoIterator<Item = i64>,
 ) -> Result<i64, DataVolumeError> {
+    // A failed one served nothing here; counted, it would have the next try replace the order that others have by now.
+    let result = FileRestoreResult::read(&place.result()).ok().flatten();
     let mut known = vec![
         HighestRevision::load(state_dir).ok().and_then(|highest| highest.get()),
-        FileRestoreResult::read(&place.result()).ok().flatten().and_then(|result| result.revision),
+        result.filter(|result| result.state == FileRestorePhase::Restored).and_then(|result| result.revision),
     ];
     for (_, directory) in find_restores(&place.own_directory())? {
         known.push(directory.read_order_alone().ok().map(|order| order.bump_to));
@@ -38,7 +40,6 @@ pub fn highest_served<'m>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::file::outcome::FileRestorePhase;
 
     #[test]
     fn a_restore_from_a_file_counts_where_no_agent_ever_ran() {
@@ -47,7 +48,10 @@ mod tests {
         let highest = || highest_served((&dir.path().join("state"), &place), [], [5]).unwrap();
         assert_eq!(highest(), 5);
         let begun = FileRestoreResult::begun(FileRestorePhase::Restored, String::new(), jiff::Timestamp::now());
-        FileRestoreResult { revision: Some(1_000_000_007), ..begun }.write(&place.result()).unwrap();
+        let restored = FileRestoreResult { revision: Some(1_000_000_007), ..begun };
+        FileRestoreResult { state: FileRestorePhase::Failed, ..restored.clone() }.write(&place.result()).unwrap();
+        assert_eq!(highest(), 5, "the next try keeps the order");
+        restored.write(&place.result()).unwrap();
         assert_eq!(highest(), 1_000_000_007);
         std::fs::create_dir(dir.path().join("state")).unwrap();
         std::fs::write(dir.path().join("state/highest-revision"), "1000000900").unwrap();

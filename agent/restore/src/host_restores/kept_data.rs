@@ -11,17 +11,18 @@ use lifeboat_master::data_volume::new_data::find_old_data;
 
 use crate::file::journal::{find_file_restores, was_restored};
 
-/// The changes that need their old data no more, by the name that `restore cleanup --restore` takes.
+/// The changes that need their old data no more, by the name that `restore cleanup --restore` takes. One whose
+/// journal cannot be read may need it still, and hides no other.
 pub fn find_ended_changes(place: &EtcdDirectories) -> Result<Vec<(String, StagingArea)>, DataVolumeError> {
     let mut ended = Vec::new();
     for (id, directory) in find_restores(&place.own_directory())? {
-        if directory.summary()?.is_some_and(|summary| summary.ended.is_some()) {
+        if directory.summary().ok().flatten().is_some_and(|summary| summary.ended.is_some()) {
             ended.push((id.to_string(), place.directory(id.as_str())));
         }
     }
     for id in find_file_restores(place)? {
         // Until its old data has its name, it is not tidied up.
-        if was_restored(place, &id)? && !place.restore(&id).staging().exists() {
+        if was_restored(place, &id).unwrap_or(false) && !place.restore(&id).staging().exists() {
             ended.push((id.as_str().to_owned(), place.restore(&id)));
         }
     }

@@ -17,7 +17,6 @@ use lifeboat_master::waits::StopGrace;
 
 use super::HostRestoreError;
 use super::restore_host::RestoreHost;
-use crate::data_trees::DataTrees;
 
 /// For a restore of all masters. `server` is the version of this master's etcd, where it is known.
 pub fn runtime_for_order(
@@ -55,7 +54,7 @@ pub fn runtime_for_order(
 /// For one member, which waits for no other to start.
 pub fn runtime_for_member(site: &RestoreHost, run: &MemberRunDirectory) -> Result<StaticPodRuntime, HostRestoreError> {
     site.need_static_pods()?;
-    let directories = DataTrees::new(site.place.clone(), run.staging_area(&site.place)).directories();
+    let directories = [vec![site.place.member(), site.place.wal()], vec![run.staging_area(&site.place).old()]];
     let programs = ProgramFinder { directories, api_server: site.node.api_server(), grace: StopGrace::ONE_MASTER };
     Ok(static_pods(site, run.root(), programs, StartTurn::default()))
 }

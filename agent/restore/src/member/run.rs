@@ -175,7 +175,7 @@ impl<'r> MemberRun<'r> {
         let MemberJournalSummary { begun, removing, .. } = *self.journal.summary();
         let state = self.runtime.look()?;
         // One that something would start again is not stopped.
-        let is_stopped = state.etcd == EtcdState::Stopped && state.held;
+        let is_stopped = state.etcd == EtcdState::Stopped && state.etcd_held;
         let etcd = if is_stopped { EtcdProcessState::Stopped } else { EtcdProcessState::Runs };
         self.stopped = is_stopped.then(|| self.stopped.unwrap_or_else(Instant::now));
         let leads = begun.is_some() && !removing && !is_stopped && !self.handed_on && self.leads().await;

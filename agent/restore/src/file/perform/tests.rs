@@ -4,10 +4,13 @@ use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 
 use lifeboat_etcd::server::{LINES, RealEtcd, program};
-use lifeboat_master::data_volume::directories::inode_number;
+use lifeboat_master::data_volume::command_result::{CommandOutcome, CommandResult};
+use lifeboat_master::data_volume::directories::{inode_number, rename_durably};
 use lifeboat_master::data_volume::exclusive_access::lock_database;
-use lifeboat_master::data_volume::layout::MemberAddress;
+use lifeboat_master::data_volume::layout::{MemberAddress, StagingArea};
+use lifeboat_master::data_volume::member_run::open_runs;
 use lifeboat_master::host::tools::EtcdMinorVersion;
+use rustix::fs::RenameFlags;
 use sha2::Digest;
 
 use super::*;
@@ -472,8 +475,10 @@ fn the_old_data_of_every_restore_is_kept() {
         assert!(was_restored(&place, &id).unwrap());
     }
     remove_unused_staging(&place).unwrap();
-    let kept = kept_paths(&place).unwrap();
-    assert_eq!(kept.len(), 8, "{kept:?}");
+    assert_eq!(kept_paths(&place).unwrap().len(), 8);
+    // What it promised is unknown; the others are over all the same.
+    std::fs::write(place.restore(&FileRestoreId::of_digest(&format!("{:016}", 1))).ended_journal(), "{").unwrap();
+    assert_eq!(kept_paths(&place).unwrap().len(), 6);
 }
 
 #[test]
