@@ -9,13 +9,18 @@ live_through "$(unique pods)"
 # ask that one first, which waits for this very etcd: 45 s a master.
 on_each() {
   local machine other began=$SECONDS
-  is_done() { serves "$1" && [ "$(within "$1" pgrep --full --count 'lifeboat[ ]etcd-pod' || true)" = "$2" ]; }
+  # A kubelet that has just started runs the new pod beside the old for a moment, and it is the old one that serves.
+  is_done() {
+    local parents
+    parents=$(within "$1" sh -c 'for parent in $(ps -o ppid= -C etcd); do ps -o comm= -p "$parent"; done')
+    [[ $parents == "$2"* && $parents != *$'\n'* ]] && serves "$1"
+  }
   for machine in "${machines[@]}"; do
     [ "$machine" = master-0 ] && other=master-1 || other=master-0
     sees "$machine" "$other"
     within "$machine" systemctl restart kubelet
     within "$machine" $lifeboat etcd-pod "$1" > /dev/null || fail "no $1 on $machine"
-    eventually 90 "etcd on $machine to serve after the $1" is_done "$machine" "$([ "$1" = install ] && echo 1 || echo 0)"
+    eventually 90 "etcd on $machine to serve after the $1" is_done "$machine" "$([ "$1" = install ] && echo lifeboat || echo containerd)"
     sees "$machine" "$machine"
   done
   all_ready
