@@ -11,6 +11,7 @@ pub mod journal;
 pub mod layout;
 pub mod member_run;
 pub mod new_data;
+pub mod outage;
 pub mod released_run;
 pub mod shared_history;
 pub mod stored_object;

@@ -75,6 +75,11 @@ pub trait ControlPlaneRuntime: Send + Sync {
 
     async fn stop_etcd(&mut self) -> EffectResult;
 
+    /// Ends whatever else has files of the data open.
+    async fn end_strangers(&mut self) -> EffectResult {
+        Ok(())
+    }
+
     /// Whether etcd would be started to join exactly these members.
     fn joins(&self, initial_cluster: &str) -> bool;
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use lifeboat_crds::order::RestoreId;
-use lifeboat_master::data_volume::command_result::{CommandOutcome, CommandResult};
+use lifeboat_master::data_volume::command_result::{CommandOutcome, CommandResult, REINITIALIZE};
 use lifeboat_master::data_volume::layout::EtcdDirectories;
 use lifeboat_master::data_volume::member_run::{HOST, open_runs};
 use lifeboat_master::node::{LocalMaster, NodeArguments};
@@ -201,7 +201,7 @@ async fn without_supervisor(
         .await?;
     };
     let outcome = if end.rejoined { CommandOutcome::Done } else { CommandOutcome::Failed };
-    let result = CommandResult::new("reinitialize", outcome, end.message, begun, Timestamp::now());
+    let result = CommandResult::new(REINITIALIZE, outcome, end.message, begun, Timestamp::now());
     print_report(out, output, &format!("{}\n", in_words(&result)), &result)?;
     if end.rejoined { Ok(()) } else { Err(CommandError::Failed(result.message)) }
 }

@@ -2,7 +2,7 @@
 //! and answers. Reads etcd's data volume, asks the other members.
 
 use jiff::Timestamp;
-use lifeboat_master::data_volume::command_result::CommandOutcome;
+use lifeboat_master::data_volume::command_result::{CommandOutcome, REINITIALIZE, answer_command};
 use lifeboat_master::data_volume::directories::check_data_movable;
 use lifeboat_master::data_volume::error::DataVolumeError;
 use lifeboat_master::data_volume::layout::EtcdDirectories;
@@ -22,7 +22,7 @@ use tokio_util::sync::CancellationToken;
 use super::child::{ChildHandle, SupervisedRuntime};
 use super::command_file::{CommandFileContent, read_command, remove_command};
 use super::settings::SupervisorSettings;
-use super::work::{REINITIALIZE, refuse, write_command_result};
+use super::work::refuse;
 
 /// The run that this supervisor is to carry out, if one is there. What an agent has prepared waits for its command.
 pub fn find_run(place: &EtcdDirectories) -> Result<Option<MemberRunDirectory>, DataVolumeError> {
@@ -89,7 +89,7 @@ async fn carry_out(settings: &SupervisorSettings, child: &ChildHandle) -> Result
     };
     // A restore that took its place has answered already.
     if !run.is_void() {
-        write_command_result(settings, REINITIALIZE, outcome, words, begun);
+        answer_command(place, REINITIALIZE, outcome, words, begun);
     }
     // In this order: a kill between the two begins nothing anew.
     remove_command(&place.command());

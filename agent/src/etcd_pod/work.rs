@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 
 use jiff::Timestamp;
 use lifeboat_etcd::client::MemberClient;
-use lifeboat_master::data_volume::command_result::{CommandOutcome, CommandResult};
+use lifeboat_master::data_volume::command_result::{CommandOutcome, REINITIALIZE, answer_command};
 use lifeboat_master::host::tools::{EtcdMinorVersion, ask_version};
 use lifeboat_master::waits::LOOK_AGAIN;
 use lifeboat_restore::file::error::FileRestoreError;
@@ -17,8 +17,6 @@ use super::after_start::{AfterStartError, read_unsettled_restore, settle_after_s
 use super::command_file::{self, CommandFileContent};
 use super::reinitialize::find_run;
 use super::settings::SupervisorSettings;
-
-pub const REINITIALIZE: &str = "reinitialize";
 
 pub async fn restore_staged_file(
     settings: &SupervisorSettings,
@@ -108,21 +106,8 @@ fn may_remove(settings: &SupervisorSettings) -> bool {
 
 pub fn refuse(settings: &SupervisorSettings, command: &str, words: String) {
     tracing::warn!("command {command:?} is refused: {words}");
-    write_command_result(settings, command, CommandOutcome::Refused, words, Timestamp::now());
+    answer_command(&settings.place, command, CommandOutcome::Refused, words, Timestamp::now());
     command_file::remove_command(&settings.place.command());
-}
-
-pub fn write_command_result(
-    settings: &SupervisorSettings,
-    command: &str,
-    outcome: CommandOutcome,
-    words: String,
-    begun: Timestamp,
-) {
-    let result = CommandResult::new(command, outcome, words, begun, Timestamp::now());
-    if let Err(error) = result.write(&settings.place.command_result()) {
-        tracing::error!(%error, "command-result cannot be written");
-    }
 }
 
 pub async fn settle_restore(settings: &SupervisorSettings) {
@@ -146,6 +131,8 @@ pub async fn settle_restore(settings: &SupervisorSettings) {
 
 #[cfg(test)]
 mod tests {
+    use lifeboat_master::data_volume::command_result::CommandResult;
+
     use super::*;
     use crate::etcd_pod::settings::tests::settings;
 

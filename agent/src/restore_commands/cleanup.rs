@@ -4,6 +4,8 @@ use std::io::Write;
 use std::path::Path;
 
 use lifeboat_crds::order::RestoreId;
+use lifeboat_master::data_volume::layout::FileRestoreId;
+use lifeboat_master::data_volume::member_run::parse_run_name;
 use lifeboat_master::data_volume::new_data::remove_old_data;
 use lifeboat_master::node::NodeArguments;
 use lifeboat_master::waits::{EXECUTOR_ANSWERS_WITHIN, wait_until};
@@ -68,9 +70,9 @@ pub async fn run(arguments: CleanupArguments, out: &mut (dyn Write + Send)) -> R
     Ok(())
 }
 
-/// The name of a restore of all masters, or of another change: `restore-…`, `member-…`.
+/// The name of a restore of all masters, of one from a file, or of a member's run.
 fn parse_name(text: &str) -> Result<String, String> {
-    if !["restore-", "member-"].iter().any(|kind| text.starts_with(kind)) {
+    if FileRestoreId::parse(text).is_none() && parse_run_name(text).is_none() {
         text.parse::<RestoreId>().map_err(|error| error.to_string())?;
     }
     Ok(text.to_owned())

@@ -6,8 +6,12 @@ use std::path::Path;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::layout::EtcdDirectories;
 use crate::host::crashsafe::{self, FileWriteError};
 use crate::host::optional_file::read_json;
+
+/// The one command that etcd's pod obeys.
+pub const REINITIALIZE: &str = "reinitialize";
 
 /// What became of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
@@ -67,5 +71,19 @@ impl CommandResult {
 
     pub fn read(path: &Path) -> io::Result<Option<Self>> {
         read_json(path)
+    }
+}
+
+/// Tells whoever gave a command how it stands now. The work goes on where that cannot be written.
+pub fn answer_command(
+    place: &EtcdDirectories,
+    command: &str,
+    outcome: CommandOutcome,
+    words: String,
+    begun: Timestamp,
+) {
+    let result = CommandResult::new(command, outcome, words, begun, Timestamp::now());
+    if let Err(error) = result.write(&place.command_result()) {
+        tracing::error!(%error, "command-result cannot be written");
     }
 }

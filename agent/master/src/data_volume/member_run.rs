@@ -67,7 +67,7 @@ impl MemberRunDirectory {
     /// `lifeboat/member-<id>`. A run that release 0.1 began stays where that said, and its executor may still work.
     pub fn of(lifeboat: &Path, id: &RestoreId) -> Self {
         let released = lifeboat.join(RELEASED_RUNS).join(id.as_str());
-        Self { id: id.clone(), root: if released.exists() { released } else { lifeboat.join(name_of(id)) } }
+        Self { id: id.clone(), root: if released.exists() { released } else { lifeboat.join(run_name(id)) } }
     }
 
     pub const fn id(&self) -> &RestoreId {
@@ -204,15 +204,19 @@ pub fn last_end(lifeboat: &Path) -> Result<Option<(SystemTime, MemberEnd)>, Data
 
 pub fn all_runs(lifeboat: &Path) -> Result<Vec<MemberRunDirectory>, DataVolumeError> {
     let (names, released) = (read_names(lifeboat)?, read_names(&lifeboat.join(RELEASED_RUNS))?);
-    let ids = names.iter().filter_map(|name| name.strip_prefix(PREFIX)).chain(released.iter().map(String::as_str));
-    let ids = ids.filter_map(|id| id.parse::<RestoreId>().ok());
+    let ids = names.iter().filter_map(|name| parse_run_name(name));
+    let ids = ids.chain(released.iter().filter_map(|id| id.parse().ok()));
     Ok(ids.map(|id| MemberRunDirectory::of(lifeboat, &id)).collect())
 }
 
 /// What the directory of a run is called, and its old data for `restore cleanup`. The id alone is the name of a restore
 /// of all masters.
-pub fn name_of(id: &RestoreId) -> String {
+pub fn run_name(id: &RestoreId) -> String {
     format!("{PREFIX}{id}")
+}
+
+pub fn parse_run_name(name: &str) -> Option<RestoreId> {
+    name.strip_prefix(PREFIX)?.parse().ok()
 }
 
 #[cfg(test)]
@@ -256,7 +260,7 @@ mod tests {
         let old = || open_runs(&lifeboat).unwrap().iter().map(|run| run.staging_area(&place).old()).collect::<Vec<_>>();
         assert_eq!(old(), [lifeboat.join(format!("member-{id}/old"))]);
         std::fs::create_dir(lifeboat.join("member")).unwrap();
-        std::fs::rename(lifeboat.join(name_of(&id)), lifeboat.join(format!("member/{id}"))).unwrap();
+        std::fs::rename(lifeboat.join(run_name(&id)), lifeboat.join(format!("member/{id}"))).unwrap();
         assert_eq!(old(), [lifeboat.join(format!("member/{id}/old"))]);
     }
 

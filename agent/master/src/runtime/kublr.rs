@@ -149,6 +149,10 @@ impl ControlPlaneRuntime for KublrRuntime {
         self.programs.end_etcd().await
     }
 
+    async fn end_strangers(&mut self) -> EffectResult {
+        self.programs.end_strangers().await
+    }
+
     fn joins(&self, _initial_cluster: &str) -> bool {
         false
     }

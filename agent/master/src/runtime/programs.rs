@@ -39,8 +39,7 @@ impl ProgramFinder {
         end_on_thread(self.look()?.etcd, self.grace.etcd, None).await.map_err(transient_error)
     }
 
-    /// Ends whatever else has files of the data open.
-    pub async fn end_data_users(&self) -> EffectResult {
+    pub async fn end_strangers(&self) -> EffectResult {
         // A backup that reads the database lets go of it as soon as etcd has ended.
         wait_until(LETS_GO_WITHIN, || self.look().map(|running| running.strangers.is_empty())).await?;
         end_on_thread(self.look()?.strangers, STRANGER_PATIENCE, None).await.map_err(transient_error)

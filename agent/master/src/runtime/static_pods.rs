@@ -106,6 +106,10 @@ impl ControlPlaneRuntime for StaticPodRuntime {
         self.programs.end_etcd().await
     }
 
+    async fn end_strangers(&mut self) -> EffectResult {
+        self.programs.end_strangers().await
+    }
+
     fn joins(&self, initial_cluster: &str) -> bool {
         self.pods.etcd().is_ok_and(|text| joining_manifest(&text, initial_cluster).as_ref() == Ok(&text))
     }

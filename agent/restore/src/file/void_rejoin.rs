@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use jiff::Timestamp;
-use lifeboat_master::data_volume::command_result::{CommandOutcome, CommandResult};
+use lifeboat_master::data_volume::command_result::{CommandOutcome, CommandResult, REINITIALIZE};
 use lifeboat_master::data_volume::directories::rename_durably;
 use lifeboat_master::data_volume::layout::{EtcdDirectories, StagingArea};
 use lifeboat_master::data_volume::member_run::open_runs;
@@ -32,7 +32,7 @@ pub(super) fn void_rejoin(place: &EtcdDirectories, directory: &StagingArea) -> R
     }
     if let Some(begun) = begun {
         let words = "all members were restored from a file, this one too: nothing is left to be done".to_owned();
-        let result = CommandResult::new("reinitialize", CommandOutcome::Failed, words, begun, now);
+        let result = CommandResult::new(REINITIALIZE, CommandOutcome::Failed, words, begun, now);
         result.write(&place.command_result())?;
         if let Err(error) = crashsafe::remove_file(&place.command()) {
             tracing::warn!(%error, "the command file could not be removed");

@@ -16,10 +16,8 @@ use lifeboat_master::data_volume::directories::check_exchangeable;
 use lifeboat_master::host::crash_point::crash_point;
 use lifeboat_master::host::crashsafe;
 use lifeboat_master::runtime::error::{EffectResult, HostControlError, permanent_error, transient_error};
-use lifeboat_master::runtime::programs::ProgramFinder;
 use lifeboat_master::runtime::start_turn::is_listening;
 use lifeboat_master::runtime::{ControlPlaneRuntime, ControlPlaneState, KUBELET_RESTARTED};
-use lifeboat_master::waits::StopGrace;
 use lifeboat_protocol::next_step::{DataSide, EtcdClients};
 use lifeboat_protocol::observed::{EtcdState, HostState};
 use lifeboat_protocol::{Effect, JournalSummary, ProtocolPhase};
@@ -61,7 +59,6 @@ pub struct MasterHostControl {
     order: Order,
     trees: DataTrees,
     runtime: Box<dyn ControlPlaneRuntime>,
-    programs: ProgramFinder,
     /// A client of this node's etcd, whichever data it serves.
     client: MemberClient,
     quota: Option<i64>,
@@ -96,13 +93,10 @@ impl MasterHostControl {
         safety: Option<Box<dyn SafetyBackupTaker>>,
     ) -> Result<Self, HostRestoreError> {
         let trees = DataTrees::new(site.place.clone(), site.place.directory(order.restore_id.as_str()));
-        let (directories, api_server) = (trees.directories(), site.node.api_server());
-        let programs = ProgramFinder { directories, api_server, grace: StopGrace::ALL_MASTERS };
         Ok(Self {
-            runtime: runtime_for_order(site, &order, programs.clone(), supply.server)?,
+            runtime: runtime_for_order(site, &order, &trees, supply.server)?,
             order,
             trees,
-            programs,
             client: site.node.client().await?,
             quota: site.node.discovery().quota,
             registry: site.node.discovery().registry(),
@@ -321,7 +315,7 @@ impl MasterHostControl {
                 self.told = None;
                 self.runtime.stop_etcd().await
             }
-            Effect::EndStrangers => self.programs.end_data_users().await,
+            Effect::EndStrangers => self.runtime.end_strangers().await,
             Effect::TakeLocks => self.trees.lock_both(known).map_err(transient_error),
             Effect::LockOld => self.trees.lock_old(known).map_err(transient_error),
             Effect::Exchange { tree, to } => self.trees.exchange(tree, to, known).map_err(transient_error),

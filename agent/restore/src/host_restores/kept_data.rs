@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use lifeboat_executor::find_restores;
 use lifeboat_master::data_volume::error::DataVolumeError;
 use lifeboat_master::data_volume::layout::{EtcdDirectories, StagingArea};
-use lifeboat_master::data_volume::member_run::{all_runs, name_of};
+use lifeboat_master::data_volume::member_run::{all_runs, run_name};
 use lifeboat_master::data_volume::new_data::find_old_data;
 
 use crate::file::journal::{find_file_restores, was_restored};
@@ -28,7 +28,7 @@ pub fn find_ended_changes(place: &EtcdDirectories) -> Result<Vec<(String, Stagin
     }
     // A member that came back has removed its own; not so where a restore from a file took the place of its run.
     let void = all_runs(&place.own_directory())?.into_iter().filter(|run| run.is_void());
-    ended.extend(void.map(|run| (name_of(run.id()), run.staging_area(place))));
+    ended.extend(void.map(|run| (run_name(run.id()), run.staging_area(place))));
     Ok(ended)
 }
 

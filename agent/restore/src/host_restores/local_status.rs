@@ -9,7 +9,8 @@ use lifeboat_crds::journal::Journal;
 use lifeboat_crds::mark::{Outcome, Reason, RestoreVerdict};
 use lifeboat_crds::order::RestoreId;
 use lifeboat_executor::{RestoreDirectory, find_restores};
-use lifeboat_master::data_volume::journal::{outage_of, read_journal};
+use lifeboat_master::data_volume::journal::read_journal;
+use lifeboat_master::data_volume::outage::outage_of;
 use lifeboat_protocol::{JournalSummary, ProtocolPhase};
 use serde::Serialize;
 

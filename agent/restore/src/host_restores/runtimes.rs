@@ -17,12 +17,13 @@ use lifeboat_master::waits::StopGrace;
 
 use super::HostRestoreError;
 use super::restore_host::RestoreHost;
+use crate::data_trees::DataTrees;
 
 /// For a restore of all masters. `server` is the version of this master's etcd, where it is known.
 pub fn runtime_for_order(
     site: &RestoreHost,
     order: &Order,
-    programs: ProgramFinder,
+    trees: &DataTrees,
     server: Option<EtcdMinorVersion>,
 ) -> Result<Box<dyn ControlPlaneRuntime>, HostRestoreError> {
     let directory = site.restore(&order.restore_id);
@@ -30,6 +31,11 @@ pub fn runtime_for_order(
     if let Some(copies) = site.copies.as_ref().filter(|_| !pods.is_saved()) {
         pods.adopt(copies)?;
     }
+    let programs = ProgramFinder {
+        directories: trees.directories(),
+        api_server: site.node.api_server(),
+        grace: StopGrace::ALL_MASTERS,
+    };
     let own = &site.place.own.name;
     let turn = StartTurn::of(order, own, site.node.tls().cloned());
     if site.has_static_pods() {

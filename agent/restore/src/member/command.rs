@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 use jiff::Timestamp;
 use lifeboat_etcd::client::MemberClient;
 use lifeboat_etcd::status::fetch_member;
-use lifeboat_master::data_volume::command_result::{CommandOutcome, CommandResult};
+use lifeboat_master::data_volume::command_result::{CommandOutcome, CommandResult, REINITIALIZE};
 use lifeboat_master::data_volume::layout::{EtcdDirectories, PRIVATE};
 use lifeboat_master::data_volume::member_run::last_end;
 use lifeboat_master::host::crashsafe;
@@ -65,7 +65,7 @@ fn hear(answer: &[u8], begun: Timestamp) -> Option<CommandResult> {
     let words: String = String::from_utf8_lossy(answer).trim().chars().take(LONGEST_ANSWER).collect();
     // One that is being written.
     let is_said = !words.is_empty();
-    is_said.then(|| CommandResult::new("reinitialize", CommandOutcome::Answered, words, begun, Timestamp::now()))
+    is_said.then(|| CommandResult::new(REINITIALIZE, CommandOutcome::Answered, words, begun, Timestamp::now()))
 }
 
 /// What was done a short while ago, by etcd's pod or by an executor of this host, so that a command which is given once
@@ -88,7 +88,7 @@ fn ended_lately(place: &EtcdDirectories) -> Option<CommandResult> {
     let (written, end) = last_end(&place.own_directory()).ok()??;
     let time = Timestamp::try_from(written).ok()?;
     (is_lately(written) && end.rejoined)
-        .then(|| CommandResult::new("reinitialize", CommandOutcome::Done, end.message, time, time))
+        .then(|| CommandResult::new(REINITIALIZE, CommandOutcome::Done, end.message, time, time))
 }
 
 /// A time that lies ahead was written before the clock was set.
@@ -142,7 +142,7 @@ mod tests {
         let at = |text: &str| text.parse::<Timestamp>().unwrap();
         let begun = at("2026-11-25T08:00:00Z");
         let of = |outcome, over: &str| {
-            let result = CommandResult::new("reinitialize", outcome, "w".into(), begun, at(over));
+            let result = CommandResult::new(REINITIALIZE, outcome, "w".into(), begun, at(over));
             hear(&serde_json::to_vec(&result).unwrap(), begun).map(|result| result.outcome)
         };
         assert_eq!(of(CommandOutcome::Done, "2026-11-25T07:59:59Z"), Some(CommandOutcome::Done));
@@ -158,7 +158,7 @@ mod tests {
         let place = EtcdDirectories::in_directory(dir.path());
         let say = |outcome, age: u64| {
             let now = Timestamp::now();
-            CommandResult::new("reinitialize", outcome, "w".into(), now, now).write(&place.command_result()).unwrap();
+            CommandResult::new(REINITIALIZE, outcome, "w".into(), now, now).write(&place.command_result()).unwrap();
             let file = std::fs::File::options().write(true).open(place.command_result()).unwrap();
             file.set_modified(SystemTime::now() - Duration::from_secs(age)).unwrap();
             said_lately(&place).map(|result| result.outcome)

@@ -3,13 +3,12 @@
 
 use std::time::{Duration, Instant};
 
-use jiff::Timestamp;
 use lifeboat_crds::journal::MemberRecord;
 use lifeboat_crds::mark::Outcome;
 use lifeboat_crds::restore::MemberEnd;
 use lifeboat_etcd::client::{EtcdEndpoint, MemberClient};
 use lifeboat_etcd::status::fetch_member;
-use lifeboat_master::data_volume::command_result::{CommandOutcome, CommandResult};
+use lifeboat_master::data_volume::command_result::{CommandOutcome, REINITIALIZE, answer_command};
 use lifeboat_master::data_volume::journal::JournalFile;
 use lifeboat_master::data_volume::layout::EtcdDirectories;
 use lifeboat_master::data_volume::member_run::{MemberRunDirectory, MemberRunRequest};
@@ -147,28 +146,24 @@ impl<'r> MemberRun<'r> {
 
     fn tell(&mut self, doing: &str) {
         if self.progress.doing(doing) {
-            self.answer_command();
+            self.write_command_result();
         }
     }
 
     async fn trouble(&mut self, error: &HostControlError) {
         if self.progress.trouble(&error.words) {
-            self.answer_command();
+            self.write_command_result();
         }
         tokio::time::sleep(LOOK_AGAIN).await;
     }
 
     /// Whoever gave a command reads in `command-result` how far it is; unless a restore took its place, and answered.
-    fn answer_command(&self) {
+    fn write_command_result(&self) {
         if !self.asked.by_command || self.directory.is_void() {
             return;
         }
         let words = self.progress.last().words();
-        let result =
-            CommandResult::new("reinitialize", CommandOutcome::Running, words, self.asked.time, Timestamp::now());
-        if let Err(error) = result.write(&self.trees.place().command_result()) {
-            tracing::error!(%error, "command-result cannot be written");
-        }
+        answer_command(self.trees.place(), REINITIALIZE, CommandOutcome::Running, words, self.asked.time);
     }
 
     async fn look(&mut self) -> Result<MemberObservation, HostControlError> {
@@ -365,4 +360,73 @@ const fn doing(effect: MemberEffect) -> &'static str {
 /// Without the member that it is about, as crash points are named.
 fn name(effect: MemberEffect) -> String {
     format!("{effect:?}").split('(').take(1).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use async_trait::async_trait;
+    use jiff::Timestamp;
+    use lifeboat_master::data_volume::command_result::CommandResult;
+    use lifeboat_master::runtime::ControlPlaneState;
+    use lifeboat_protocol::observed::ControlPlane;
+
+    use super::*;
+
+    /// A control plane that serves, and must be left alone.
+    struct Serving;
+
+    #[async_trait]
+    impl ControlPlaneRuntime for Serving {
+        fn look(&self) -> Result<ControlPlaneState, HostControlError> {
+            Ok(ControlPlaneState {
+                etcd: EtcdState::Full,
+                etcd_process: None,
+                control_plane: ControlPlane::All,
+                strangers: false,
+                held: false,
+                etcd_held: false,
+                given_back: true,
+                manifests_saved: true,
+            })
+        }
+
+        async fn stop_etcd(&mut self) -> EffectResult {
+            Err(transient_error("stopped"))
+        }
+
+        fn joins(&self, _initial_cluster: &str) -> bool {
+            false
+        }
+
+        fn set_members(&mut self, _initial_cluster: &str) -> EffectResult {
+            Err(transient_error("changed"))
+        }
+
+        async fn start_alone(&mut self, _clients: EtcdClients) -> Result<bool, HostControlError> {
+            Err(transient_error("started"))
+        }
+
+        async fn start_all(&mut self, _data: DataSide) -> EffectResult {
+            Err(transient_error("started"))
+        }
+    }
+
+    #[tokio::test]
+    async fn a_run_that_a_restore_has_replaced_leaves_its_answer_and_the_old_data() {
+        let dir = tempfile::tempdir().unwrap();
+        let (place, now) = (EtcdDirectories::in_directory(dir.path()), Timestamp::now());
+        let (id, asked) = MemberRunRequest::of_command(&place, "09".into(), vec![], now);
+        let run = MemberRunDirectory::of(&place.own_directory(), &id);
+        run.make(&asked, &[]).unwrap();
+        let old = run.staging_area(&place).old();
+        std::fs::create_dir(&old).unwrap();
+        run.make_void().unwrap();
+        answer_command(&place, REINITIALIZE, CommandOutcome::Failed, "restored from a file".into(), now);
+
+        let (own, mut runtime) = (EtcdEndpoint { url: "http://127.0.0.1:1".into(), tls: None }, Serving);
+        let mut member_run = MemberRun::open(&place, &run, asked, &own, &mut runtime).unwrap();
+        let end = member_run.carry_out(&CancellationToken::new()).await.unwrap().unwrap();
+        assert!(!end.rejoined && old.exists() && end.message.contains(old.to_str().unwrap()), "{end:?}");
+        assert_eq!(CommandResult::read(&place.command_result()).unwrap().unwrap().outcome, CommandOutcome::Failed);
+    }
 }

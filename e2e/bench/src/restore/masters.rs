@@ -12,7 +12,8 @@ use lifeboat_crds::journal::{Journal, JournalRecord};
 use lifeboat_crds::mark::Outcome;
 use lifeboat_e2e::masters::{BuildKind, LIFEBOAT, TestMasters, VOLUME};
 use lifeboat_e2e::restores::{ENDS, HostRestores, OrderedRestore};
-use lifeboat_master::data_volume::journal::{outage_of, read_journal};
+use lifeboat_master::data_volume::journal::read_journal;
+use lifeboat_master::data_volume::outage::outage_of;
 use lifeboat_testbed::{TestbedNode, TestbedOptions};
 use serde_json::Value;
 
