@@ -92,6 +92,8 @@ while_a_member_rejoins() {
   local runs=$disks/master-1/etcd/lifeboat/member
   name=$(unique member)
   sees master-1 master-0
+  # kubeadm points a master's kubelet at its own API server, which will be away: no pod of master-1 could be replaced.
+  within master-1 sed -i 's|server: .*|server: https://control-plane:6443|' /etc/kubernetes/kubelet.conf
   ask_for_member "$name" master-1
   approve "$name"
   is_aside() { compgen -G "$runs/*/old/member"; }
