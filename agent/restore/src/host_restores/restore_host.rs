@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use lifeboat_crds::NodeName;
+use lifeboat_crds::mark::Outcome;
 use lifeboat_executor::RestoreDirectory;
 use lifeboat_master::control_plane::pods::StaticPodFiles;
 use lifeboat_master::data_volume::layout::EtcdDirectories;
@@ -19,6 +20,16 @@ use super::local_status::newest_first;
 
 const DEFAULT_DATA_DIR: &str = "/var/lib/etcd";
 
+/// A directory with copies of the control plane's manifests.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ManifestCopies {
+    /// A restore or the guard holds the manifests, or left them away: these are the ones to put back.
+    Held(PathBuf),
+    /// A restore gave the manifests back, and somebody has taken them away since. The copies tell where etcd's data
+    /// lies, but know nothing of an upgrade or a flag that came later.
+    Outdated(PathBuf),
+}
+
 #[derive(Debug)]
 pub struct RestoreHost {
     /// As discovered: from what the kubelet follows, or from the copies of a restore that holds it.
@@ -30,8 +41,8 @@ pub struct RestoreHost {
     pub name: NodeName,
     pub followed: PathBuf,
     pub given: NodeArguments,
-    /// The copies that were read, where a restore holds the manifests or left them away.
-    pub copies: Option<PathBuf>,
+    /// What was read because the kubelet follows no manifest of this etcd.
+    pub copies: Option<ManifestCopies>,
     /// A human said that nothing of what lies in etcd's directory here is to be kept.
     pub without_data: bool,
 }
@@ -67,6 +78,15 @@ impl RestoreHost {
         // Kublr's services write the manifests themselves.
         if !self.has_static_pods() {
             return Ok(());
+        }
+        if let Some(ManifestCopies::Outdated(copies)) = &self.copies {
+            return Err(HostRestoreError::Refused(format!(
+                "no manifest in {} starts this master's etcd: put the manifests back there first; the restore stops \
+                 and starts the pods by itself. If they are lost, {} has copies from an earlier restore, which may be \
+                 outdated",
+                self.followed.display(),
+                copies.display(),
+            )));
         }
         let options = self.given.options();
         let (Some(given), Some(told)) = (options.manifest_dir, configured_manifest_dir(&options.root)) else {
@@ -106,7 +126,7 @@ pub async fn discover_restore_host(given: NodeArguments) -> Result<RestoreHost, 
         (None, Ok(place)) => {
             // Held by the guard: a restore puts back what lies there.
             let held = node.options.manifest_dir.as_ref().filter(|_| options.manifest_dir.is_none());
-            let copies = held.map(|directory| options.root.resolve(directory));
+            let copies = held.map(|directory| ManifestCopies::Held(options.root.resolve(directory)));
             (node, place, copies)
         }
         // What cannot be found among what the kubelet follows may be held.
@@ -127,22 +147,23 @@ async fn find_held(
     given: &NodeArguments,
     options: &HostOptions,
     followed: &Path,
-) -> Result<Option<(LocalMaster, EtcdDirectories, Option<PathBuf>)>, HostRestoreError> {
+) -> Result<Option<(LocalMaster, EtcdDirectories, Option<ManifestCopies>)>, HostRestoreError> {
     let data_dirs = match &options.overrides.data_dir {
         Some(given) => vec![given.clone()],
         None => [ExecutorFiles::data_directories(&given.state_dir), vec![DEFAULT_DATA_DIR.into()]].concat(),
     };
     // The guard's copies first: it holds what ran here last.
     let guard = GuardDirectory::below(&given.state_dir);
-    let mut holders: Vec<PathBuf> = guard.held().ok().flatten().map(|_| guard.root().to_owned()).into_iter().collect();
+    let mut holders = Vec::from_iter(guard.held().ok().flatten().map(|_| (guard.root().to_owned(), true)));
     for data_dir in data_dirs {
         let lifeboat = options.root.resolve(&data_dir).join("lifeboat");
         let runs = open_runs(&lifeboat)?;
-        holders.extend(runs.into_iter().map(|run| run.root().to_owned()));
+        holders.extend(runs.into_iter().map(|run| (run.root().to_owned(), true)));
         // The newest first: each left away what was the control plane then.
-        holders.extend(newest_first(&lifeboat)?.into_iter().map(|(_, restore)| restore.root().to_owned()));
+        let restores = newest_first(&lifeboat)?.into_iter();
+        holders.extend(restores.map(|(_, restore)| (restore.root().to_owned(), may_hold_manifests(&restore))));
     }
-    for holder in holders {
+    for (holder, is_held) in holders {
         let pods = StaticPodFiles::new(followed.to_owned(), &holder);
         if !pods.is_saved() {
             continue;
@@ -152,17 +173,31 @@ async fn find_held(
         let saved = Path::new("/").join(pods.saved().strip_prefix(root).unwrap_or(pods.saved()));
         let node = LocalMaster::discover(given.with_manifests(&saved)).await?;
         if let Ok(place) = node.place() {
-            return Ok(Some((node, place, Some(pods.saved().to_owned()))));
+            // Kublr writes its manifests itself: copies of them are never put back.
+            let is_held = is_held || node.discovery().platform != Platform::StaticPods;
+            let copies = if is_held { ManifestCopies::Held } else { ManifestCopies::Outdated };
+            return Ok(Some((node, place, Some(copies(pods.saved().to_owned())))));
         }
     }
     Ok(None)
+}
+
+/// A restore that is over has given them back, unless it left this master without any data to start on.
+fn may_hold_manifests(restore: &RestoreDirectory) -> bool {
+    restore.summary().ok().flatten().is_none_or(|summary| match summary.ended {
+        None => true,
+        Some(Outcome::RolledBack) => summary.no_old_data,
+        Some(Outcome::Committed) => false,
+    })
 }
 
 #[cfg(test)]
 pub mod tests {
     use clap::Parser;
     use lifeboat_archives::archives::file::{LocationFile, StoreKeyArguments};
+    use lifeboat_crds::journal::JournalRecord;
     use lifeboat_crds::order::RestoreId;
+    use lifeboat_master::data_volume::journal::begin_journal;
 
     use super::*;
 
@@ -265,7 +300,7 @@ pub mod tests {
         // The chart's value is handed on to the guard too.
         for told in [None, Some("--manifest-dir=/etc/kubernetes/manifests")] {
             let found = site_told(root.path(), told).await.unwrap();
-            assert_eq!(found.copies.as_deref(), Some(guard.root().join("manifests").as_path()), "{told:?}");
+            assert_eq!(found.copies, Some(ManifestCopies::Held(guard.root().join("manifests"))), "{told:?}");
             assert_eq!(found.place, before.place);
         }
     }
@@ -286,8 +321,36 @@ pub mod tests {
             std::fs::File::options().append(true).open(&order).unwrap().set_modified(time).unwrap();
         }
         std::fs::remove_dir_all(&manifests).unwrap();
-        let copies = site(root.path()).await.unwrap().copies.unwrap();
-        assert!(copies.ends_with("00000000000000000001/manifests"), "{}", copies.display());
+        let newest = before.lifeboat().join("00000000000000000001/manifests");
+        assert_eq!(site(root.path()).await.unwrap().copies, Some(ManifestCopies::Held(newest)));
+    }
+
+    /// As when somebody begins a restore by hand, and then turns to `restore start`.
+    #[tokio::test]
+    async fn manifests_that_a_restore_gave_back_are_not_put_back_by_a_later_one() {
+        let (root, manifests) = host("/var/lib/etcd");
+        let before = site(root.path()).await.unwrap();
+        let id = RestoreId::new("host", "m0", 1, "00");
+        let restore = before.restore(&id);
+        before.pods(&restore).save().unwrap();
+        std::fs::write(restore.order(), "").unwrap();
+        std::fs::remove_dir_all(&manifests).unwrap();
+        for (first, outcome, is_refused) in [
+            (JournalRecord::Staged, Outcome::Committed, true),
+            (JournalRecord::Staged, Outcome::RolledBack, true),
+            (JournalRecord::NoOldData, Outcome::Committed, true),
+            (JournalRecord::NoOldData, Outcome::RolledBack, false),
+        ] {
+            begin_journal(restore.root(), &[first, JournalRecord::Ended { restore_id: id.clone(), outcome }]).unwrap();
+            let found = site(root.path()).await.unwrap();
+            assert_eq!(found.place, before.place, "`status` and `cleanup` still find the data");
+            let refusal = found.need_followed_manifests().err().map(|error| error.to_string());
+            assert_eq!(
+                refusal.is_some_and(|words| words.contains("put the manifests back")),
+                is_refused,
+                "{outcome:?}"
+            );
+        }
     }
 
     #[tokio::test]

@@ -16,7 +16,7 @@ use lifeboat_master::runtime::static_pods::StaticPodRuntime;
 use lifeboat_master::waits::StopGrace;
 
 use super::HostRestoreError;
-use super::restore_host::RestoreHost;
+use super::restore_host::{ManifestCopies, RestoreHost};
 use crate::data_trees::DataTrees;
 
 /// For a restore of all masters. `server` is the version of this master's etcd, where it is known.
@@ -28,7 +28,7 @@ pub fn runtime_for_order(
 ) -> Result<Box<dyn ControlPlaneRuntime>, HostRestoreError> {
     let directory = site.restore(&order.restore_id);
     let pods = site.pods(&directory);
-    if let Some(copies) = site.copies.as_ref().filter(|_| !pods.is_saved()) {
+    if let Some(ManifestCopies::Held(copies)) = site.copies.as_ref().filter(|_| !pods.is_saved()) {
         pods.adopt(copies)?;
     }
     let programs = ProgramFinder {
