@@ -164,6 +164,11 @@ async fn refusals_while_it_is_stopped(masters: &TestMasters, file: &str, other: 
     std::fs::write(third.path(&damaged), bytes)?;
     // Where the byte is in a value, it is just another file.
     masters.restore(third, &["--file", &damaged, "--order", &order]).await?.refused(&[])?;
+    std::fs::File::options().write(true).open(third.path(&damaged))?.set_len(middle as u64)?;
+    masters
+        .restore(third, &["--file", &damaged, "--order", &order])
+        .await?
+        .refused(&["copy the file from the first"])?;
     for node in [second, third] {
         ensure!(!masters.files(node)?.iter().any(|name| name.contains("restore")), "{:?}", masters.files(node)?);
     }
@@ -204,7 +209,12 @@ async fn see_restored(masters: &TestMasters, before: EtcdStatusAnswer) -> Result
         let id = result["oldData"].as_str().and_then(|path| path.split('/').nth(1)).context("no id")?;
         let listed = masters.run_program(node, LIFEBOAT, &["restore", "status"]).await?.done()?.out;
         ensure!(listed.contains(&format!("{id}/old (`lifeboat restore cleanup --restore {id}`")), "{listed}");
-        masters.run_program(node, LIFEBOAT, &["restore", "cleanup", "--restore", id]).await?.done()?;
+        ensure!(listed.starts_with("last restore from a file, begun "), "{listed}");
+        let clean_up =
+            async |name| masters.run_program(node, LIFEBOAT, &["restore", "cleanup", "--restore", name]).await;
+        clean_up("restore-mistyped").await?.refused(&["no old data of that name"])?;
+        clean_up(id).await?.ended(0, &["is removed"])?;
+        clean_up(id).await?.ended(0, &["was gone already"])?;
         ensure!(!old.exists() && old.with_file_name("order").exists(), "{} is not cleaned up", old.display());
         let names = masters.files(node)?;
         ensure!(!names.iter().any(|name| name.starts_with("restore.db")), "{names:?}");

@@ -484,8 +484,10 @@ fn go_on(
         let _ = writeln!(std::io::stderr(), "{words}");
     };
     let words = match perform_locked(&FileRestoreJob { place, tools: &tools, proven, stop }, lock, &mut say) {
-        Ok(FileRestoreOutcome::Restored { result: _, old: _ }) => {
-            let words = "restored; start etcd and the API servers once every master is restored\n".to_owned();
+        Ok(FileRestoreOutcome::Restored { result, old: _ }) => {
+            // Again, because etcd's tool has said much since.
+            let code = result.code.map(|code| format!(" with order {code}")).unwrap_or_default();
+            let words = format!("restored; start etcd and the API servers once every master is restored{code}\n");
             return Ok(FileRestoreAnswer::done(words, report(FileRestoreState::Restored, place, order.as_ref())));
         }
         Ok(FileRestoreOutcome::Nothing | FileRestoreOutcome::Held) => {

@@ -153,6 +153,14 @@ pub fn stage_file(
         done += bytes.len() as u64;
         line.show(done, size);
         Ok(partial.write(bytes)?)
+    })
+    .map_err(|error| match error {
+        // The file was sound where its order was made, and other masters may be restored by now.
+        FileRestoreError::Unsound { .. } if order.is_some() => CommandError::Refused(format!(
+            "{error}. Nothing was changed here: copy the file from the first master again and repeat this command, \
+             before you start etcd anywhere"
+        )),
+        error => error.into(),
     })?;
     drop(line);
     if !kept.has_checksum && !is_unproven_taken {

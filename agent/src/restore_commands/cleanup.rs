@@ -6,7 +6,7 @@ use std::path::Path;
 use lifeboat_crds::order::RestoreId;
 use lifeboat_master::data_volume::layout::FileRestoreId;
 use lifeboat_master::data_volume::member_run::parse_run_name;
-use lifeboat_master::data_volume::new_data::remove_old_data;
+use lifeboat_master::data_volume::new_data::{find_old_data, remove_old_data};
 use lifeboat_master::node::NodeArguments;
 use lifeboat_master::waits::{EXECUTOR_ANSWERS_WITHIN, wait_until};
 use lifeboat_restore::host_restores::HostRestoreError;
@@ -16,6 +16,9 @@ use lifeboat_restore::host_restores::kept_data::{find_ended_changes, find_kept_d
 use lifeboat_restore::host_restores::launch::is_running;
 use lifeboat_restore::host_restores::local_status::{cleanup_obstacle, local_restores};
 use lifeboat_restore::host_restores::restore_host::discover_restore_host;
+
+const NO_SUCH_NAME: &str = "this master has no old data of that name to remove: `lifeboat restore cleanup` lists what \
+                            it has";
 
 /// Flags of `restore cleanup`.
 #[derive(Debug, clap::Args)]
@@ -47,19 +50,19 @@ pub async fn run(arguments: CleanupArguments, out: &mut (dyn Write + Send)) -> R
         return Ok(writeln!(out, "{words}")?);
     };
     let refused = |words: &str| HostRestoreError::Refused(format!("restore {name}: {words}"));
-    if let Ok(id) = name.parse::<RestoreId>() {
-        let standing = local_restores(&site)?.into_iter().find(|standing| standing.restore_id == id);
-        if let Some(words) = cleanup_obstacle(standing.as_ref(), location_lost) {
+    if let Some(standing) = local_restores(&site)?.iter().find(|standing| standing.restore_id.as_str() == name) {
+        if let Some(words) = cleanup_obstacle(standing, location_lost) {
             return Err(refused(words));
         }
-        dismiss(site.restore(&id).root()).await?;
-        ExecutorFiles::of(&site.node.state_dir, &id).forget()?;
+        dismiss(standing.directory.root()).await?;
+        ExecutorFiles::of(&site.node.state_dir, &standing.restore_id).forget()?;
     }
     let ended = find_ended_changes(&site.place)?.into_iter().find(|(found, _)| *found == name);
-    let (_, area) = ended.ok_or_else(|| refused("it has not finished on this master, or never ran here"))?;
+    let (_, area) = ended.ok_or_else(|| refused(NO_SUCH_NAME))?;
     // The order and the journal stay: by them this restore never runs here again.
+    let had_data = !find_old_data(&area).is_empty();
     remove_old_data(&area)?;
-    writeln!(out, "the data that restore {name} kept is removed")?;
+    writeln!(out, "the data that restore {name} kept {}", if had_data { "is removed" } else { "was gone already" })?;
     if location_lost {
         writeln!(
             out,
@@ -72,10 +75,9 @@ pub async fn run(arguments: CleanupArguments, out: &mut (dyn Write + Send)) -> R
 
 /// The name of a restore of all masters, of one from a file, or of a member's run.
 fn parse_name(text: &str) -> Result<String, String> {
-    if FileRestoreId::parse(text).is_none() && parse_run_name(text).is_none() {
-        text.parse::<RestoreId>().map_err(|error| error.to_string())?;
-    }
-    Ok(text.to_owned())
+    let is_name =
+        text.parse::<RestoreId>().is_ok() || FileRestoreId::parse(text).is_some() || parse_run_name(text).is_some();
+    if is_name { Ok(text.to_owned()) } else { Err(NO_SUCH_NAME.to_owned()) }
 }
 
 /// Ends the executor of a restore that is over, if one still runs.

@@ -5,6 +5,7 @@ use std::io::Write;
 
 use lifeboat_master::host::guard_directory::GuardDirectory;
 use lifeboat_master::node::NodeArguments;
+use lifeboat_restore::file::outcome::FileRestoreResult;
 use lifeboat_restore::host_restores::HostRestoreError;
 use lifeboat_restore::host_restores::kept_data::find_kept_data;
 use lifeboat_restore::host_restores::local_status::{LocalRestoreStatus, local_restores};
@@ -31,6 +32,11 @@ pub async fn run(arguments: RestoreStatusArguments, out: &mut (dyn Write + Send)
     if let Some(held) = GuardDirectory::below(&site.node.state_dir).held()? {
         let _ = writeln!(words, "{} (since {})", held.words, held.since);
     }
+    // What cannot be read of other changes must not hide how these stand.
+    let from_file = FileRestoreResult::read(&site.place.result()).ok().flatten();
+    if let Some(FileRestoreResult { start_time, message, .. }) = &from_file {
+        let _ = writeln!(words, "last restore from a file, begun {start_time:.0}: {message}");
+    }
     for standing in &all {
         let LocalRestoreStatus {
             restore_id,
@@ -46,14 +52,14 @@ pub async fn run(arguments: RestoreStatusArguments, out: &mut (dyn Write + Send)
             owes,
             ..
         } = standing;
-        let ordered = time.map(|time| format!(", ordered {time}")).unwrap_or_default();
+        let ordered = time.map(|time| format!(", ordered {time:.0}")).unwrap_or_default();
         let _ = writeln!(words, "restore {restore_id}{ordered}: {phase}");
         if let Some(backup) = backup_id {
             let _ = writeln!(words, "  backup:  {backup}");
         }
         let _ = writeln!(words, "  members: {}", members.join(", "));
         if let Some(ExecutorProgress { doing, trouble, time }) = progress.as_ref().filter(|_| outcome.is_none()) {
-            let _ = writeln!(words, "  now:     {doing} (since {time})");
+            let _ = writeln!(words, "  now:     {doing} (since {time:.0})");
             if let Some(trouble) = trouble {
                 let _ = writeln!(words, "  trouble: {trouble}");
             }
@@ -75,19 +81,18 @@ pub async fn run(arguments: RestoreStatusArguments, out: &mut (dyn Write + Send)
             ),
             (false, true, true) => {
                 words.push_str(
-                    "  the other masters do not know this outcome yet: it could not be written to the location so \
-                     far\n",
+                    "  the other masters do not know this outcome yet: it is still to be written to the location. If \
+                     this line stays for minutes, see whether the location can be reached\n",
                 );
             }
             (true, _, true) | (false, false, _) => {}
         }
     }
-    // What cannot be read of other changes must not hide how these stand.
     let kept = find_kept_data(&site.place).unwrap_or_default();
     for (name, path) in &kept {
         let _ = writeln!(words, "kept: {} (`lifeboat restore cleanup --restore {name}` removes it)", path.display());
     }
-    if all.is_empty() && kept.is_empty() {
+    if all.is_empty() && kept.is_empty() && from_file.is_none() {
         words.push_str("this master has taken part in no restore\n");
     }
     Ok(print_report(out, output, &words, &all)?)

@@ -15,12 +15,12 @@ pub fn plan_screen(restore: &EtcdRestore, now: Timestamp, width: usize) -> Strin
     screen.gap();
     match ready_words(restore) {
         Some((Some(Reason::AwaitingApproval), _)) => {
-            screen.paragraph("Nothing was touched. To start exactly this:");
+            screen.paragraph("Nothing was changed. To start exactly this:");
             let code = plan.approval_code.as_deref().unwrap_or_default();
             screen.verbatim(&format!("kubectl lifeboat restore approve {name} --code {code}"));
         }
         Some((Some(Reason::PlanRefused), _)) => {
-            screen.paragraph("Nothing was touched. The plan is made again by itself once that is mended.");
+            screen.paragraph("Nothing was changed. The plan is made again by itself once that is mended.");
         }
         Some((_, words)) => screen.paragraph(words),
         None => {}
@@ -69,7 +69,7 @@ Persistent volumes that lose their objects: pv-1
 Before you approve:
   note  Volumes: contents are not restored
 
-Nothing was touched. To start exactly this:
+Nothing was changed. To start exactly this:
   kubectl lifeboat restore approve back --code 1234-abcd
 "
         );

@@ -44,9 +44,9 @@ pub enum FileRestoreError {
     #[error(transparent)]
     Order(#[from] OrderError),
     #[error(
-        "this order was carried out here already, and its cluster token must not be used twice. To restore the same \
-         file again, start on the first master with --replace-order. That creates a new order, which every master \
-         needs before etcd starts anywhere"
+        "this order was carried out here already. If you only missed the end of that, this master is done: go on \
+         with the others. To restore the same file a second time, start on the first master with --replace-order, \
+         because a cluster token must not be used twice. Every master needs the new order before etcd starts anywhere"
     )]
     DoneBefore,
     #[error("{0}")]

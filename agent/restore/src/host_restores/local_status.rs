@@ -220,13 +220,10 @@ pub fn restore_to_resume(
     open.or_else(|| here.iter().find(|standing| standing.owes && is_in_location(standing)))
 }
 
-pub fn cleanup_obstacle(standing: Option<&LocalRestoreStatus>, location_lost: bool) -> Option<&'static str> {
-    match standing {
-        None => Some("this master never joined it"),
-        Some(standing) if standing.outcome.is_none() => {
-            Some("it has not finished, and the data that it keeps may still be needed")
-        }
-        Some(standing) if standing.owes && !location_lost => Some(
+pub fn cleanup_obstacle(standing: &LocalRestoreStatus, location_lost: bool) -> Option<&'static str> {
+    match standing.outcome {
+        None => Some("it has not finished, and the data that it keeps may still be needed"),
+        Some(_) if standing.owes && !location_lost => Some(
             "it has ended on this master, but the outcome is not written to its location yet. Until it is, the other \
              masters cannot learn it, and no new restore can start there. Wait until the location is reachable; if it \
              is lost for good, repeat this command with --location-lost",
@@ -264,12 +261,11 @@ pub mod tests {
         let open = open().await;
         let over = LocalRestoreStatus { outcome: Some(Outcome::RolledBack), ..open.clone() };
         let owing = LocalRestoreStatus { owes: true, is_running: true, ..over.clone() };
-        assert!(cleanup_obstacle(None, true).is_some());
         for location_lost in [false, true] {
-            assert!(cleanup_obstacle(Some(&open), location_lost).is_some());
-            assert_eq!(cleanup_obstacle(Some(&over), location_lost), None);
+            assert!(cleanup_obstacle(&open, location_lost).is_some());
+            assert_eq!(cleanup_obstacle(&over, location_lost), None);
         }
-        assert!(cleanup_obstacle(Some(&owing), false).unwrap().contains("--location-lost"));
-        assert_eq!(cleanup_obstacle(Some(&owing), true), None);
+        assert!(cleanup_obstacle(&owing, false).unwrap().contains("--location-lost"));
+        assert_eq!(cleanup_obstacle(&owing, true), None);
     }
 }

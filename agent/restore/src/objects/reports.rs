@@ -98,8 +98,8 @@ fn told(
     let message = match outcome {
         Outcome::Committed => format!(
             "The cluster was put back to backup {}, revision {}; revisions go on from {}. Persistent volumes were not \
-             restored. The old data stays on the masters: remove it with `lifeboat restore cleanup` on each, before \
-             the next `kubeadm upgrade`{}",
+             restored. The old data stays on the masters: remove it with `lifeboat restore cleanup --restore {id}` on \
+             each, before the next `kubeadm upgrade`{}",
             order.backup.backup_id,
             order.backup.revision,
             order.bump_to,
