@@ -178,7 +178,7 @@ rebuild-test: tools images ## all masters are lost, and `lifeboat rebuild` build
 	@hack/cluster/rebuild-test.sh
 
 .PHONY: upgrade-test
-upgrade-test: tools images ## from the last release to today's programs on real masters: while a schedule runs, and while a restore does
+upgrade-test: tools images ## from the last release to today's programs on real masters: while a schedule runs, a restore, a member's re-initialisation
 	@hack/cluster/upgrade-test.sh
 
 .PHONY: deny
