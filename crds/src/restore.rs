@@ -35,7 +35,7 @@ pub use self::WorkersStatus as Workers;
     printcolumn(name = "Status", type_ = "string", json_path = ".status.phase"),
     printcolumn(name = "Step", type_ = "string", json_path = ".status.step"),
     printcolumn(name = "Nodes", type_ = "string", json_path = ".status.nodesReady"),
-    printcolumn(name = "Backup", type_ = "string", json_path = ".status.plan.backup.backupId"),
+    printcolumn(name = "Backup", type_ = "string", json_path = ".status.backupId"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
     printcolumn(name = "Outage", type_ = "integer", priority = 1, json_path = ".status.outageSeconds"),
     printcolumn(
@@ -283,6 +283,10 @@ pub struct EtcdRestoreStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub restore_id: Option<String>,
+    /// The backup: that of the plan, and in the end the one that the masters name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    pub backup_id: Option<String>,
     /// The step that the restore is at, such as "4/10 Quiesce".
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]

@@ -233,6 +233,7 @@ async fn asked_twice(cluster: &mut TestCluster, restored: i64) -> Result<()> {
     let done = cluster.wait_for_while_restarting("etcdr", "again", ENDS, is_done).await?;
     let annotations = &done["metadata"]["annotations"];
     ensure!(annotations["etcd.lifeboat.dev/recreated"] == done["status"]["restoreId"], "{done:#}");
+    ensure!(done["status"]["backupId"].is_string(), "{done:#}");
     ensure!(done["spec"]["attempt"] == 2, "{done:#}");
     ensure!(done["spec"]["approval"].as_str().unwrap_or_default().is_empty(), "{done:#}");
     ensure!(config_maps(cluster).await? == ["after", "before"], "{:?}", config_maps(cluster).await?);

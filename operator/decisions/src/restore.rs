@@ -212,6 +212,10 @@ impl<'o> RestoreEvaluation<'o> {
         };
         status.observed_generation = Some(generation);
         status.kind = Some(asked.kind().to_owned());
+        // Once the masters have decided, theirs is the word on it.
+        if status.decision.is_none() || status.backup_id.is_none() {
+            status.backup_id = status.plan.as_ref().and_then(|plan| Some(plan.backup.as_ref()?.backup_id.clone()));
+        }
         // The agents' part.
         status.nodes = Vec::new();
         let requeue_after = requeue_after.or_else(|| workers::next_lease_check(&status, now));

@@ -380,12 +380,16 @@ fn a_restore_is_planned_approved_ordered_and_told_of() {
     assert_shown(&world.object(), ExpectedReady::Unknown("Running"), "writes the order");
     assert!(shows(&world.object(), "Approved") && shows(&world.object(), "PlanReady"));
     world.agent_says(Some(json!({"order": {"restoreId": "0123456789abcdef0123", "bumpTo": 1_000_004_456}})));
+    world.steps(&[("m1", "2/10 Safety")], 3_025);
+    assert_eq!(world.step(3_025), ["RestoreStep"]);
+    assert_shown(&world.object(), ExpectedReady::Unknown("Running"), "step 1/10 Stage; waiting for: m2, m3");
     world.steps(&[("m1", "2/10 Safety"), ("m2", "1/10 Stage"), ("elsewhere", "0/10")], 3_030);
-    assert_eq!(world.step(3_030), ["RestoreStep"]);
+    assert!(world.step(3_030).is_empty(), "the step does not go back");
     let status = world.status();
     assert_eq!((status.step.as_deref(), status.nodes_ready.as_deref()), (Some("1/10 Stage"), Some("2/3")));
-    assert_eq!(status.plan.unwrap().bump_to, Some(1_000_004_456));
-    assert_shown(&world.object(), ExpectedReady::Unknown("Running"), "waiting for: m2");
+    let plan = status.plan.unwrap();
+    assert_eq!((plan.bump_to, status.backup_id), (Some(1_000_004_456), Some(plan.backup.unwrap().backup_id)));
+    assert_shown(&world.object(), ExpectedReady::Unknown("Running"), "waiting for: m2, m3");
     let outside = json!({"nodeName": "m3", "message": "a restore from a file waits on this master"});
     world.restore.status.as_mut().unwrap().nodes.push(serde_json::from_value(outside).unwrap());
     assert!(world.step(3_031).is_empty());
@@ -645,7 +649,11 @@ fn what_the_masters_tell_is_the_outcome_of_an_object_that_was_made_again() {
     ] {
         let mut world = world(json!({"metadata": {"annotations": {label::RECREATED: "0123456789abcdef0123"}}}));
         for master in 0..3 {
-            world.tell(master, outcome, json!({"message": "as the journal says"}));
+            world.tell(
+                master,
+                outcome,
+                json!({"message": "as the journal says", "backupId": "20261124-020304-0000000f"}),
+            );
         }
         world.backups.clear();
         let told = world.step(2_000);
@@ -654,6 +662,11 @@ fn what_the_masters_tell_is_the_outcome_of_an_object_that_was_made_again() {
         assert!(shows(&world.object(), end) && shows(&world.object(), "Complete") != shows(&world.object(), "Failed"));
         assert_eq!(world.status().nodes_ready.as_deref(), Some("3/3"));
         assert_eq!(world.status().assignment, None);
+        assert_eq!(
+            world.status().backup_id.as_deref(),
+            Some("20261124-020304-0000000f"),
+            "the plan went with the rewind"
+        );
         // As if GitOps applied it for ever.
         world.set(json!({"metadata": {"generation": 7}, "spec": {"approval": "3f9a-0c71"}}));
         assert!(world.step(3_000).is_empty());

@@ -43,7 +43,7 @@ mod tests {
         let plan = json!({"plan": {"approvalCode": "1234-abcd", "estimatedOutageSeconds": 40,
             "backup": {"backupId": "20261124-000000-5d3f2a10", "revision": 7, "sha256": "", "location": "offsite",
                 "time": "2026-11-24T00:00:00Z"},
-            "members": [master("m0"), master("m1")], "dataLoss": {"revisions": 1234},
+            "members": [master("m1"), master("m0")], "dataLoss": {"revisions": 1234},
             "changes": [{"resource": "pods", "created": 1, "deleted": 0, "modified": 0},
                 {"resource": "limitranges", "created": 2, "deleted": 1, "modified": 1}],
             "persistentVolumes": {"missingAfter": ["pv-1"], "reappear": []},

@@ -30,7 +30,7 @@ spec:
     - jsonPath: .status.nodesReady
       name: Nodes
       type: string
-    - jsonPath: .status.plan.backup.backupId
+    - jsonPath: .status.backupId
       name: Backup
       type: string
     - jsonPath: .metadata.creationTimestamp
@@ -323,6 +323,10 @@ spec:
                 description: The spec.attempt that this status describes.
                 format: int32
                 type: integer
+              backupId:
+                description: 'The backup: that of the plan, and in the end the one that the masters name.'
+                maxLength: 64
+                type: string
               conditions:
                 description: Ready, PlanReady, Approved, Complete, Failed, RolledBack.
                 items:

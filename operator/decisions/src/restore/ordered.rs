@@ -16,6 +16,9 @@ use crate::{LARGEST_SKEW, after, until};
 /// Beyond the time-outs of a restore, its masters have told how it ended.
 const TO_BE_TOLD: SignedDuration = SignedDuration::from_secs(300);
 
+/// As agents tell it. At the second step a master has staged, and waits until all have.
+const FIRST_STEP: &str = "1/10 Stage";
+
 /// The number that a step begins with, such as `4/10 Quiesce`.
 fn number(step: &str) -> u32 {
     let digits = step.split(|c: char| !c.is_ascii_digit()).next();
@@ -80,10 +83,19 @@ impl RestoreEvaluation<'_> {
         nodes
     }
 
-    /// The step of the least advanced master of those that have told.
+    /// The step of the least advanced master. One that has not told has yet to stage, as long as the others wait for
+    /// that.
     fn step(&self) -> Option<String> {
         let steps = self.own_nodes().into_iter().filter_map(|node| node.step);
-        steps.min_by_key(|step| number(step))
+        let least = steps.min_by_key(|step| number(step))?;
+        Some(if number(&least) == 2 && !self.silent_nodes().is_empty() { FIRST_STEP.to_owned() } else { least })
+    }
+
+    /// The planned masters that have told no step of this order.
+    fn silent_nodes(&self) -> Vec<&str> {
+        let (told, planned) = (self.own_nodes(), self.status.plan.iter().flat_map(|plan| &plan.members));
+        let silent = planned.filter(|member| told.iter().all(|node| node.node_name != member.node_name));
+        silent.map(|member| member.node_name.as_str()).collect()
     }
 
     /// What the planned masters have told of this order; of an attempt before, their words are older.
@@ -104,6 +116,9 @@ impl RestoreEvaluation<'_> {
                 let at = |node: &NodeProgress| node.step.as_ref() == Some(step);
                 let mut last: Vec<&str> =
                     nodes.iter().filter(|node| at(node)).map(|node| node.node_name.as_str()).collect();
+                if step == FIRST_STEP {
+                    last.extend(self.silent_nodes());
+                }
                 last.sort_unstable();
                 format!("step {step}; waiting for: {}", last.join(", "))
             }

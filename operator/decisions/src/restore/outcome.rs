@@ -92,6 +92,7 @@ impl<'o> RestoreEvaluation<'o> {
         self.status.step = None;
         self.status.nodes_ready = Some(format!("{count}/{total}"));
         self.status.restore_id = Some(told.newest.restore_id.clone());
+        self.status.backup_id.clone_from(&told.newest.backup_id);
         self.status.outage_seconds = told.tales.iter().filter_map(|tale| tale.outage_seconds).max();
         match told.ended {
             ReportedOutcome::Restored => self.restored(told, is_shown, total),

@@ -43,7 +43,9 @@ fn cluster_part(screen: &mut ScreenText, name: &str, plan: &RestorePlan, now: Ti
         backup.time.as_ref().map(|time| format!(", taken {} ago ({})", age(time.0, now), time.0)).unwrap_or_default();
     let nodes = |members: &[PlannedMember]| {
         let nodes = members.iter().map(|member| format!("{} ({})", member.node_name, member.peer_url));
-        nodes.collect::<Vec<_>>().join(", ")
+        let mut nodes: Vec<String> = nodes.collect();
+        nodes.sort();
+        nodes.join(", ")
     };
     screen.paragraph(&format!("{name}: everything in etcd goes back to what it was when the backup was taken."));
     screen.gap();
