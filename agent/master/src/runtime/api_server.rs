@@ -7,6 +7,8 @@ use crate::data_volume::exclusive_access::find_listening_address;
 use crate::waits::{ANSWERS_WITHIN, LOOK_OFTEN};
 use http::{Request, StatusCode};
 use kube::{Client, Config};
+use tracing::instrument::WithSubscriber;
+use tracing::subscriber::NoSubscriber;
 
 pub async fn wait_ready(address: SocketAddr, patience: Duration) -> bool {
     let begun = Instant::now();
@@ -30,7 +32,9 @@ fn client_of(address: SocketAddr) -> Option<Client> {
 
 async fn is_ready(client: &Client) -> bool {
     let Ok(request) = Request::get("/readyz").body(Vec::new()) else { return false };
-    match tokio::time::timeout(ANSWERS_WITHIN, client.request_text(request)).await {
+    // The client warns of every certificate that it does not check, which here is nothing that people can mend.
+    let answer = client.request_text(request).with_subscriber(NoSubscriber::default());
+    match tokio::time::timeout(ANSWERS_WITHIN, answer).await {
         Ok(Ok(_)) => true,
         // Where strangers may not ask, the refusal is the answer: it takes an API server that has read from etcd who
         // may.
