@@ -7,7 +7,7 @@ use lifeboat_crds::NodeName;
 use lifeboat_crds::mark::Outcome;
 use lifeboat_executor::RestoreDirectory;
 use lifeboat_master::control_plane::pods::StaticPodFiles;
-use lifeboat_master::data_volume::layout::EtcdDirectories;
+use lifeboat_master::data_volume::layout::{EtcdDirectories, database_in};
 use lifeboat_master::data_volume::member_run::open_runs;
 use lifeboat_master::host::discovery::Platform;
 use lifeboat_master::host::files::{HostOptions, configured_manifest_dir, is_one_directory, read_facts};
@@ -156,12 +156,14 @@ async fn find_held(
     let guard = GuardDirectory::below(&given.state_dir);
     let mut holders = Vec::from_iter(guard.held().ok().flatten().map(|_| (guard.root().to_owned(), true)));
     for data_dir in data_dirs {
-        let lifeboat = options.root.resolve(&data_dir).join("lifeboat");
+        let data_dir = options.root.resolve(&data_dir);
+        let lifeboat = data_dir.join("lifeboat");
         let runs = open_runs(&lifeboat)?;
         holders.extend(runs.into_iter().map(|run| (run.root().to_owned(), true)));
         // The newest first: each left away what was the control plane then.
         let restores = newest_first(&lifeboat)?.into_iter();
-        holders.extend(restores.map(|(_, restore)| (restore.root().to_owned(), may_hold_manifests(&restore))));
+        holders
+            .extend(restores.map(|(_, restore)| (restore.root().to_owned(), may_hold_manifests(&restore, &data_dir))));
     }
     for (holder, is_held) in holders {
         let pods = StaticPodFiles::new(followed.to_owned(), &holder);
@@ -182,11 +184,15 @@ async fn find_held(
     Ok(None)
 }
 
-/// A restore that is over has given them back, unless it left this master without any data to start on.
-fn may_hold_manifests(restore: &RestoreDirectory) -> bool {
+/// A restore that is over has given them back, unless it left this master without any data to start on, and none was
+/// made since.
+fn may_hold_manifests(restore: &RestoreDirectory, data_dir: &Path) -> bool {
+    let written = |path: PathBuf| path.metadata().and_then(|found| found.modified()).ok();
     restore.summary().ok().flatten().is_none_or(|summary| match summary.ended {
         None => true,
-        Some(Outcome::RolledBack) => summary.no_old_data,
+        Some(Outcome::RolledBack) => {
+            summary.no_old_data && written(database_in(data_dir)) <= written(restore.journal())
+        }
         Some(Outcome::Committed) => false,
     })
 }
@@ -351,6 +357,11 @@ pub mod tests {
                 "{outcome:?}"
             );
         }
+        // The master was set up anew after that last one, and has run with other manifests.
+        std::fs::create_dir(before.place.member().join("snap")).unwrap();
+        let database = std::fs::File::create(before.place.database()).unwrap();
+        database.set_modified(std::time::SystemTime::now() + std::time::Duration::from_secs(60)).unwrap();
+        assert!(site(root.path()).await.unwrap().need_followed_manifests().is_err());
     }
 
     #[tokio::test]
