@@ -174,8 +174,7 @@ fn make_host_key(state_dir: &std::path::Path) -> ExitCode {
 
 /// Runs etcd under supervision. One thread: the kernel ends etcd with the thread that started it.
 fn run_etcd(arguments: SupervisorArguments) -> ExitCode {
-    let log = LogArguments { log_format: None, log_level: "info".to_owned() };
-    let _ = start_logging(&log);
+    let _ = start_logging(&LogArguments::standard());
     let ran = read_settings(arguments).and_then(|settings| {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| error.to_string())?;

@@ -279,7 +279,7 @@ pub fn merge_conditions(
             let before = find(previous, *type_).filter(|old| old.status == status.as_str());
             Condition {
                 last_transition_time: before.map_or(Time(now), |old| old.last_transition_time.clone()),
-                message: message.chars().take(4_096).collect(),
+                message: crate::status_message(message),
                 observed_generation: Some(generation),
                 reason: reason.as_str().to_owned(),
                 status: status.as_str().to_owned(),

@@ -63,7 +63,7 @@ pub struct TaskError {
 impl TaskError {
     /// An error with its words, cut at the schema's 4,096 characters.
     pub fn new(reason: Reason, message: impl AsRef<str>) -> Self {
-        Self { reason: reason.as_str().to_owned(), message: message.as_ref().chars().take(4_096).collect() }
+        Self { reason: reason.as_str().to_owned(), message: crate::status_message(message.as_ref()) }
     }
 
     /// The reason as a value; one from a newer agent counts as a failed snapshot.

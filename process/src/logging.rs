@@ -26,6 +26,25 @@ pub struct LogArguments {
     pub log_level: String,
 }
 
+impl LogArguments {
+    /// Of the programs of a host that have no such flags: executors, the guard, the supervisor.
+    pub fn standard() -> Self {
+        Self { log_format: None, log_level: "info".to_owned() }
+    }
+}
+
+/// What a loop has logged last of its trouble, so that it says each thing once.
+#[derive(Debug, Default)]
+pub struct LastLogged(Option<String>);
+
+impl LastLogged {
+    /// Whether these words are others than the last ones, which they are from now on.
+    pub fn is_news(&mut self, words: &impl ToString) -> bool {
+        let before = self.0.replace(words.to_string());
+        before != self.0
+    }
+}
+
 /// The client's own line for each request that does not reach the API server: hundreds a minute while that is away.
 /// Whoever sent the request says so too. A level that names this target brings them back.
 const CLIENT_FAILURES: &str = "kube_client::client::builder=off";
@@ -51,6 +70,12 @@ pub fn start_logging(arguments: &LogArguments) -> Result<(), ParseError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn trouble_is_news_whenever_it_changes() {
+        let mut last = LastLogged::default();
+        assert_eq!(["a", "a", "b", "a"].map(|words| last.is_news(&words)), [true, false, true, true]);
+    }
 
     #[test]
     fn requests_that_fail_are_told_by_whoever_sent_them() {

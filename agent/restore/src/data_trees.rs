@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 
 use lifeboat_archives::partial_file::partial_path;
 use lifeboat_crds::journal::{ExchangedInodes, WalInodes};
-use lifeboat_crds::order::{EtcdClusterId, EtcdMemberId};
+use lifeboat_crds::order::EtcdClusterId;
 use lifeboat_master::data_volume::directories::{inode_number, rename_durably};
 use lifeboat_master::data_volume::error::DataVolumeError;
 use lifeboat_master::data_volume::exclusive_access::{FileLock, lock_database, lock_node};
-use lifeboat_master::data_volume::identity::read_wal_head;
+use lifeboat_master::data_volume::identity::{read_placed_cluster, read_wal_ids};
 use lifeboat_master::data_volume::layout::{EtcdDirectories, StagingArea};
 use lifeboat_master::data_volume::new_data::{DataOwner, clear_staging};
 use lifeboat_master::host::crashsafe::{self, sync_directory};
@@ -89,7 +89,6 @@ impl DataTrees {
                 wal: wal.map(|wal| wals.map_or(PlacedTree::Unknown, |WalInodes { old, new }| which(wal, old, new))),
             },
         };
-        let head = read_wal_head(&self.place.wal()).map_err(DataVolumeError::disk("read", &self.place.wal()))?;
         // While WAL and member are of two clusters there is no saying which it is.
         let is_one = placed.is(DataSide::Old) || placed.is(DataSide::New);
         let staging = self.staging(member)?;
@@ -98,12 +97,7 @@ impl DataTrees {
             (StagingState::Proven, None) => self.to_exchange()?,
             (StagingState::Absent | StagingState::Partial, None) => None,
         };
-        Ok(DataLayout {
-            placed,
-            cluster: head.filter(|_| is_one).map(|head| EtcdClusterId(head.cluster_id)),
-            staging,
-            inodes,
-        })
+        Ok(DataLayout { placed, cluster: read_placed_cluster(&self.place)?.filter(|_| is_one), staging, inodes })
     }
 
     fn staging(&self, live: Option<u64>) -> Result<StagingState, DataVolumeError> {
@@ -234,8 +228,8 @@ impl DataTrees {
         if inode_number(&self.place.member())?.is_none() {
             return Ok(MemberDirectoryState::Nothing);
         }
-        let head = read_wal_head(&self.place.wal()).map_err(DataVolumeError::disk("read", &self.place.wal()))?;
-        Ok(head.map_or(MemberDirectoryState::Unreadable, |head| MemberDirectoryState::Of(EtcdMemberId(head.node_id))))
+        let ids = read_wal_ids(&self.place.wal())?;
+        Ok(ids.map_or(MemberDirectoryState::Unreadable, |(_, member)| MemberDirectoryState::Of(member)))
     }
 
     /// The exchange for a member that gets its new data from the others: nothing takes the place of the old. What was

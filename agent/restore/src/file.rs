@@ -9,7 +9,6 @@ pub mod journal;
 pub mod members;
 pub mod order;
 pub mod outcome;
-pub mod peer_url;
 pub mod perform;
 pub mod proof;
 mod released_journal;

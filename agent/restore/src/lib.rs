@@ -13,3 +13,4 @@ pub mod host_control;
 pub mod host_restores;
 pub mod member;
 pub mod objects;
+pub mod peer_url;

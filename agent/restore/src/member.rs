@@ -9,6 +9,7 @@
 pub mod beginning;
 pub mod command;
 pub mod decision;
+mod lock;
 mod membership;
 pub mod quorum;
 mod run;

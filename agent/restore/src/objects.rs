@@ -29,7 +29,7 @@ use lifeboat_crds::location::AccessMode;
 use lifeboat_crds::order::RestoreId;
 use lifeboat_crds::restore::Decryption;
 use lifeboat_crds::{EtcdBackupLocation, NodeName, Reason, TaskError};
-use lifeboat_executor::{OrderLookup, RestoreStartError, SealOutcome};
+use lifeboat_executor::{OrderLookup, RestoreStartError, SealOutcome, find_newest};
 use lifeboat_master::host::shell_words::shell_path;
 use lifeboat_master::host::small_file::read_small;
 use lifeboat_master::node::NodeArguments;
@@ -42,9 +42,10 @@ use zeroize::Zeroizing;
 
 use self::unreachable::UnreachableLocations;
 use crate::cluster::begin::{ExecutorInputs, start_executor};
+use crate::cluster::keys::HostRestoreKeys;
 use crate::cluster::order::{OrderRefusal, PlannedRequest};
 use crate::cluster::request::request_of_host;
-use crate::cluster::sealing::{find_order, seal_order};
+use crate::cluster::sealing::seal_order;
 use crate::host_restores::HostRestoreError;
 use crate::host_restores::executor_files::{ExecutorFiles, LARGEST_IDENTITY};
 use crate::host_restores::local_status::read_local_status;
@@ -177,9 +178,9 @@ impl RestoreAgent {
             return Ok(false);
         }
         let store = file.open(&StoreKeyArguments::none()).await.map_err(failed)?;
-        let OrderLookup::Order(offer) = find_order(site, (&store, &self.cluster_uid), None).await? else {
-            return Ok(false);
-        };
+        let keys = HostRestoreKeys::of(site, None).await;
+        let newest = find_newest((&store, &self.cluster_uid), keys.trust(), &site.name).await;
+        let OrderLookup::Order(offer) = newest.map_err(HostRestoreError::from)? else { return Ok(false) };
         let order = offer.order();
         let id = order.restore_id.clone();
         if site.restore(&id).root().exists() && !was_left(site, &id)? {

@@ -146,7 +146,7 @@ fn problem(
         }
         Some(Ok(member)) => problems.extend(member_problems(discovery, member)),
     }
-    (!problems.is_empty()).then(|| problems.join("; ").chars().take(4_096).collect())
+    (!problems.is_empty()).then(|| lifeboat_crds::status_message(&problems.join("; ")))
 }
 
 fn expired_words(end: Timestamp) -> String {

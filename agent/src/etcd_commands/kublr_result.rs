@@ -19,7 +19,7 @@ pub(super) fn record_kublr_restore(place: &EtcdDirectories) -> Result<(), Comman
     let Some(restored) = restored_since_order(place).ok().flatten() else { return Ok(()) };
     let order = read_order(&place.order())?;
     let digest = digest_of(&order, &place.order())?;
-    let last = FileRestoreResult::read(&place.result()).ok().flatten();
+    let last = FileRestoreResult::last(place);
     if last.is_some_and(|last| last.order_digest.as_ref() == Some(&digest)) {
         return Ok(());
     }

@@ -4,12 +4,13 @@
 use std::path::{Path, PathBuf};
 
 use jiff::SignedDuration;
+use lifeboat_master::data_volume::identity::read_placed_cluster;
 use lifeboat_master::data_volume::layout::{EtcdDirectories, FileRestoreId, PRIVATE};
 use lifeboat_master::host::crashsafe;
 use lifeboat_restore::file::error::FileRestoreError;
 use lifeboat_restore::file::journal::was_restored;
 use lifeboat_restore::file::order::{BUMP, FileOrder, short_code};
-use lifeboat_restore::file::perform::{digest_of, live_cluster, read_order};
+use lifeboat_restore::file::perform::{digest_of, read_order};
 
 use super::CommandError;
 
@@ -56,7 +57,7 @@ impl OrderFile {
                 let code = short_code(&digest_of(&earlier, &path)?);
                 return Err(CommandError::Refused(followed_words(&path, &code)));
             }
-            Ok(earlier) if live_cluster(place)?.is_some() && is_of_same_try(&earlier, &minted) => {
+            Ok(earlier) if read_placed_cluster(place)?.is_some() && is_of_same_try(&earlier, &minted) => {
                 return Ok(Self { order: earlier, path: Some(path), is_new: false, aside: None });
             }
             Ok(_) => Some(aside),
@@ -103,7 +104,7 @@ impl OrderFile {
 /// Whether this node's data was made by an order, now or before another restore.
 pub(super) fn was_followed(place: &EtcdDirectories, order: &FileOrder, path: &Path) -> Result<bool, CommandError> {
     let id = FileRestoreId::of_digest(&digest_of(order, path)?);
-    Ok(live_cluster(place)? == Some(order.cluster_id()) || was_restored(place, &id)?)
+    Ok(read_placed_cluster(place)? == Some(order.cluster_id()) || was_restored(place, &id)?)
 }
 
 fn followed_words(path: &Path, code: &str) -> String {

@@ -8,14 +8,13 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 
 use lifeboat_etcd::status::fetch_member;
-use lifeboat_master::data_volume::identity::read_wal_head;
+use lifeboat_master::data_volume::identity::read_placed_cluster;
 use lifeboat_master::data_volume::layout::{EtcdDirectories, PRIVATE};
 use lifeboat_master::host::arguments::parse_arguments;
 use lifeboat_master::host::crashsafe;
 use lifeboat_master::host::encoding::decode_text;
 use lifeboat_master::host::static_pod::parse_static_pod;
 use lifeboat_master::node::{LocalMaster, NodeArguments};
-use lifeboat_restore::file::error::FileRestoreError;
 use lifeboat_restore::file::journal::find_unfinished_exchange;
 use lifeboat_restore::member::quorum::{client_urls, guess_client_urls};
 use serde::Serialize;
@@ -156,7 +155,7 @@ fn check_nothing_is_pending(place: &EtcdDirectories, is_install: bool) -> Result
             "a restore was started on this master and has not finished: see `lifeboat etcd restore --status`".into(),
         ));
     }
-    let has_data = read_wal_head(&place.wal()).map_err(FileRestoreError::disk("read", &place.wal()))?.is_some();
+    let has_data = read_placed_cluster(place)?.is_some();
     if !is_install && !has_data {
         return Err(CommandError::Refused(
             "this member has no data, and without the supervisor etcd could start an empty cluster in its place: \

@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use lifeboat_crds::order::RestoreId;
 use lifeboat_master::data_volume::command_result::{CommandOutcome, CommandResult, REINITIALIZE};
 use lifeboat_master::data_volume::layout::EtcdDirectories;
-use lifeboat_master::data_volume::member_run::{HOST, open_runs};
+use lifeboat_master::data_volume::member_run::{HOST, MemberRunDirectory, open_runs};
 use lifeboat_master::node::{LocalMaster, NodeArguments};
 use lifeboat_protocol::file::PendingRestore;
 use lifeboat_restore::file::perform::read_pending;
@@ -70,8 +70,7 @@ pub async fn run(
     out: &mut (dyn Write + Send),
     cancel: &CancellationToken,
 ) -> Result<(), CommandError> {
-    let ReinitializeArguments { wait, timeout, endpoints, no_quorum_check, again, output, node } = arguments;
-    let given = node;
+    let ReinitializeArguments { wait, timeout, endpoints, no_quorum_check, again, output, node: given } = arguments;
     let node = LocalMaster::discover(given.clone()).await?;
     if !again
         && let Ok(place) = node.place()
@@ -81,72 +80,22 @@ pub async fn run(
         let words = format!("{} (nothing was done now; --again repeats it)\n", in_words(&done));
         return Ok(print_report(out, output, &words, &done)?);
     }
-    if !node.reads_control_files() {
-        let deadline = wait.then(|| Instant::now() + Duration::from_secs(timeout));
-        return without_supervisor(given, endpoints, deadline, (output, out), cancel).await;
-    }
-    let place = node.place()?;
-    // It would wait behind the restore, and be obeyed in the moment in which somebody takes that back.
-    let next = read_pending(&place)?;
-    if next != PendingRestore::Nothing {
-        return Err(CommandError::Refused(format!(
-            "a restore comes first: {}",
-            describe_pending_restore(&node, &place, next)
-        )));
-    }
-    let path = place.command();
-    let busy = || {
-        CommandError::Refused(format!(
-            "{} is there already: an earlier command has not finished; see `lifeboat etcd status`",
-            path.display()
-        ))
-    };
-    let is_supervised = node.discovery().is_supervised;
-    if !is_supervised && !is_given(&place) {
-        // Lifeboat's supervisor asks the others itself, and refuses; whether another pod does, nobody knows.
-        let objections = survey_member(&node, &place, endpoints.clone()).await.objections(&place, no_quorum_check);
-        if !objections.is_empty() {
-            return Err(CommandError::Refused(objections.join("; ")));
-        }
-    }
     let begun = Timestamp::now();
-    // Given again, it is waited for further.
-    if !write_command(&place, &endpoints)? && !wait {
-        return Err(busy());
-    }
+    let work = if node.reads_control_files() {
+        BegunWork::Command(give_command(&node, endpoints, no_quorum_check, wait).await?)
+    } else {
+        BegunWork::Run(begin_run(given, endpoints, begun).await?)
+    };
     if !wait {
-        let who = if is_supervised { "etcd's supervisor" } else { "etcd's pod" };
-        let words = format!(
-            "{} is written; {who} runs it within seconds, or at its next start. The result will be in {}\n",
-            path.display(),
-            place.command_result().display()
-        );
-        return Ok(print_report(
-            out,
-            output,
-            &words,
-            &ReinitializeReceipt { outcome: "Written", command: path.clone() },
-        )?);
+        let (words, receipt) = work.receipt(node.discovery().is_supervised);
+        return Ok(print_report(out, output, &words, &receipt)?);
     }
     let deadline = Instant::now() + Duration::from_secs(timeout);
     let result = loop {
-        if let Some(result) = answer_to_command(&place, begun) {
+        if let Some(result) = work.result(begun)? {
             break result;
         }
-        wait_a_moment(deadline, cancel, || {
-            if path.exists() {
-                return format!(
-                    "{} was not taken yet, or the command has not finished: check that etcd's pod runs, and read its \
-                     log",
-                    path.display()
-                );
-            }
-            format!(
-                "still running in the background; the same command waits for it again. Progress: {}",
-                place.command_result().display()
-            )
-        })
-        .await?;
+        wait_a_moment(deadline, cancel, || work.unfinished()).await?;
     };
     print_report(out, output, &format!("{}\n", in_words(&result)), &result)?;
     match result.outcome {
@@ -154,6 +103,61 @@ pub async fn run(
         CommandOutcome::Refused => Err(CommandError::Refused(result.message)),
         CommandOutcome::Failed => Err(CommandError::Failed(result.message)),
         CommandOutcome::Answered => Ok(wait_until_voting(&node, deadline, cancel).await?),
+    }
+}
+
+enum BegunWork {
+    /// etcd's pod has the command, in these directories.
+    Command(EtcdDirectories),
+    /// An executor of this host has a run.
+    Run(MemberRunDirectory),
+}
+
+impl BegunWork {
+    fn receipt(&self, is_supervised: bool) -> (String, ReinitializeReceipt) {
+        match self {
+            Self::Command(place) => {
+                let who = if is_supervised { "etcd's supervisor" } else { "etcd's pod" };
+                let words = format!(
+                    "{} is written; {who} runs it within seconds, or at its next start. The result will be in {}\n",
+                    place.command().display(),
+                    place.command_result().display()
+                );
+                (words, ReinitializeReceipt { outcome: "Written", command: place.command() })
+            }
+            Self::Run(run) => (
+                format!("started in the background. Progress: {}\n", run.root().display()),
+                ReinitializeReceipt { outcome: "Begun", command: run.root().to_owned() },
+            ),
+        }
+    }
+
+    fn result(&self, begun: Timestamp) -> Result<Option<CommandResult>, CommandError> {
+        Ok(match self {
+            Self::Command(place) => answer_to_command(place, begun),
+            Self::Run(run) => run.end()?.map(|end| {
+                let outcome = if end.rejoined { CommandOutcome::Done } else { CommandOutcome::Failed };
+                CommandResult::new(REINITIALIZE, outcome, end.message, begun, Timestamp::now())
+            }),
+        })
+    }
+
+    fn unfinished(&self) -> String {
+        let progress = match self {
+            Self::Command(place) if place.command().exists() => {
+                return format!(
+                    "{} was not taken yet, or the command has not finished: check that etcd's pod runs, and read its \
+                     log",
+                    place.command().display()
+                );
+            }
+            Self::Command(place) => place.command_result(),
+            Self::Run(run) => run.root().to_owned(),
+        };
+        format!(
+            "still running in the background; the same command waits for it again. Progress: {}",
+            progress.display()
+        )
     }
 }
 
@@ -165,43 +169,45 @@ fn is_under_way(place: &EtcdDirectories) -> Result<bool, CommandError> {
     Ok(is_given(place) || !open_runs(&place.own_directory())?.is_empty())
 }
 
+/// One that is there already is waited for further by who `waits`.
+async fn give_command(
+    node: &LocalMaster,
+    endpoints: Vec<String>,
+    is_vouched_for: bool,
+    waits: bool,
+) -> Result<EtcdDirectories, CommandError> {
+    let place = node.place()?;
+    // It would wait behind the restore, and be obeyed in the moment in which somebody takes that back.
+    let next = read_pending(&place)?;
+    if next != PendingRestore::Nothing {
+        let words = describe_pending_restore(node, &place, next);
+        return Err(CommandError::Refused(format!("a restore comes first: {words}")));
+    }
+    if !node.discovery().is_supervised && !is_given(&place) {
+        // Lifeboat's supervisor asks the others itself, and refuses; whether another pod does, nobody knows.
+        let objections = survey_member(node, &place, endpoints.clone()).await.objections(&place, is_vouched_for);
+        if !objections.is_empty() {
+            return Err(CommandError::Refused(objections.join("; ")));
+        }
+    }
+    if !write_command(&place, &endpoints)? && !waits {
+        return Err(CommandError::Refused(format!(
+            "{} is there already: an earlier command has not finished; see `lifeboat etcd status`",
+            place.command().display()
+        )));
+    }
+    Ok(place)
+}
+
 /// Begins a run of this host's own, or goes on with the one that is under way.
-async fn without_supervisor(
+async fn begin_run(
     given: NodeArguments,
     endpoints: Vec<String>,
-    deadline: Option<Instant>,
-    (output, out): (OutputFormat, &mut (dyn Write + Send)),
-    cancel: &CancellationToken,
-) -> Result<(), CommandError> {
+    now: Timestamp,
+) -> Result<MemberRunDirectory, CommandError> {
     let site = discover_restore_host(given).await?;
     let name = site.name.as_str();
-    let begun = Timestamp::now();
     let open = open_runs(&site.lifeboat())?.into_iter().next();
-    let id = open.map_or_else(|| RestoreId::new(HOST, name, 1, &begun.to_string()), |run| run.id().clone());
-    let run = begin_member_run(&site, &id, MemberRunAuthor { namespace: HOST, name, attempt: 1 }, endpoints).await?;
-    let Some(deadline) = deadline else {
-        let words = format!("started in the background. Progress: {}\n", run.root().display());
-        return Ok(print_report(
-            out,
-            output,
-            &words,
-            &ReinitializeReceipt { outcome: "Begun", command: run.root().to_owned() },
-        )?);
-    };
-    let end = loop {
-        if let Some(end) = run.end()? {
-            break end;
-        }
-        wait_a_moment(deadline, cancel, || {
-            format!(
-                "still running in the background; the same command waits for it again. Progress: {}",
-                run.root().display()
-            )
-        })
-        .await?;
-    };
-    let outcome = if end.rejoined { CommandOutcome::Done } else { CommandOutcome::Failed };
-    let result = CommandResult::new(REINITIALIZE, outcome, end.message, begun, Timestamp::now());
-    print_report(out, output, &format!("{}\n", in_words(&result)), &result)?;
-    if end.rejoined { Ok(()) } else { Err(CommandError::Failed(result.message)) }
+    let id = open.map_or_else(|| RestoreId::new(HOST, name, 1, &now.to_string()), |run| run.id().clone());
+    Ok(begin_member_run(&site, &id, MemberRunAuthor { namespace: HOST, name, attempt: 1 }, endpoints).await?)
 }

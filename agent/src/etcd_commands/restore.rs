@@ -18,7 +18,6 @@ use lifeboat_protocol::file::PendingRestore;
 use lifeboat_restore::file::journal::remove_unused_staging;
 use lifeboat_restore::file::order::{FileOrder, short_code};
 use lifeboat_restore::file::outcome::{FileRestorePhase, FileRestoreResult};
-use lifeboat_restore::file::peer_url::parse_peer_url;
 use lifeboat_restore::file::perform::{
     FileRestoreJob, FileRestoreOutcome, FollowedRestore, digest_of, perform_locked, read_order, read_pending,
 };
@@ -26,6 +25,7 @@ use lifeboat_restore::file::proof::{ProvenSnapshot, prove_kept_file};
 use lifeboat_restore::file::stage::RestoreTools;
 use lifeboat_restore::host_restores::kept_data::kept_paths;
 use lifeboat_restore::host_restores::under_way::refuse_while_order_waits;
+use lifeboat_restore::peer_url::parse_peer_url;
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 
@@ -147,7 +147,7 @@ pub async fn run(
         if node.discovery().platform == Platform::Kublr && !node.discovery().is_supervised {
             record_kublr_restore(&place)?;
         }
-        let (result, room) = settle_after_start(&node.client().await?, node.discovery().quota, &place.result()).await?;
+        let (result, room) = settle_after_start(&node.client().await?, node.discovery().quota, &place).await?;
         let words = result.after_start.unwrap_or_default() + "\n";
         print_report(out, output, &words, &report(FileRestoreState::Nothing, &place, None))?;
         let is_full = "etcd will soon take no writes: the data in use fills its quota. Raise --quota-backend-bytes in \
@@ -261,11 +261,7 @@ pub(super) fn describe_pending_restore(node: &LocalMaster, place: &EtcdDirectori
 
 /// That the last restore is over, for whoever saw it cut off in its last moment and asks to go on.
 fn last_words(place: &EtcdDirectories) -> String {
-    let last = FileRestoreResult::read(&place.result())
-        .ok()
-        .flatten()
-        .filter(|result| result.state == FileRestorePhase::Restored);
-    let Some(result) = last else { return String::new() };
+    let Some(result) = FileRestoreResult::last_done(place) else { return String::new() };
     let code = result.code.map(|code| format!(", order {code}")).unwrap_or_default();
     let when = result.completion_time.map(|time| format!(" at {time:.0}")).unwrap_or_default();
     format!("; the last restore was done{when}{code}")
@@ -463,7 +459,7 @@ fn report(state: FileRestoreState, place: &EtcdDirectories, order: Option<&FileO
         revision: order.map(|order| order.bump_to),
         remarks: Vec::new(),
         kept: kept_paths(place).unwrap_or_default(),
-        last_result: FileRestoreResult::read(&place.result()).ok().flatten(),
+        last_result: FileRestoreResult::last(place),
     }
 }
 

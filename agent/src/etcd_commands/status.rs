@@ -126,7 +126,7 @@ pub async fn run(
         tools: read_tool_versions(&node.tools_dir).await,
         etcd,
         waiting: waiting.into_iter().flatten().filter(|path| path.symlink_metadata().is_ok()).collect(),
-        last_restore: place.as_ref().and_then(|place| FileRestoreResult::read(&place.result()).ok().flatten()),
+        last_restore: place.as_ref().and_then(FileRestoreResult::last),
         last_command: place.as_ref().and_then(|place| CommandResult::read(&place.command_result()).ok().flatten()),
         restore_obstacle: restore_obstacle(found),
         incomplete: incomplete.clone(),

@@ -1,14 +1,13 @@
 //! What is left of a restore from a file once etcd serves again: the alarms of its snapshot, and a database near its
 //! quota. Writes to this node's etcd, and what was done into `restore-result`.
 
-use std::path::Path;
-
 use lifeboat_etcd::client::MemberClient;
 use lifeboat_etcd::error::EtcdError;
 use lifeboat_etcd::quota::{ReclaimedSpace, is_inherited_alarm, reclaim_space};
 use lifeboat_etcd::status::{EtcdAlarm, fetch_member};
+use lifeboat_master::data_volume::layout::EtcdDirectories;
 use lifeboat_master::host::crashsafe::FileWriteError;
-use lifeboat_restore::file::outcome::{FileRestorePhase, FileRestoreResult};
+use lifeboat_restore::file::outcome::FileRestoreResult;
 
 #[derive(Debug, thiserror::Error)]
 pub enum AfterStartError {
@@ -30,10 +29,9 @@ pub enum AfterStartError {
     Write(#[from] FileWriteError),
 }
 
-/// The last restore from a file, where it was done and etcd was not looked after since.
-pub fn read_unsettled_restore(path: &Path) -> Option<FileRestoreResult> {
-    let result = FileRestoreResult::read(path).ok().flatten()?;
-    (result.state == FileRestorePhase::Restored && result.after_start.is_none()).then_some(result)
+/// Whether the last restore from a file was done, and etcd not looked after since.
+pub fn is_unsettled(place: &EtcdDirectories) -> bool {
+    FileRestoreResult::last_done(place).is_some_and(|result| result.after_start.is_none())
 }
 
 /// Has the restored etcd take writes, and says in the result what that took; also whether it will go on to do so. Doing
@@ -41,11 +39,9 @@ pub fn read_unsettled_restore(path: &Path) -> Option<FileRestoreResult> {
 pub async fn settle_after_start(
     client: &MemberClient,
     quota: Option<i64>,
-    path: &Path,
+    place: &EtcdDirectories,
 ) -> Result<(FileRestoreResult, ReclaimedSpace), AfterStartError> {
-    let result =
-        FileRestoreResult::read(path).ok().flatten().filter(|result| result.state == FileRestorePhase::Restored);
-    let mut result = result.ok_or(AfterStartError::NotRestored)?;
+    let mut result = FileRestoreResult::last_done(place).ok_or(AfterStartError::NotRestored)?;
     let status = fetch_member(client).await?;
     if !status.has_leader() {
         return Err(EtcdError::NoLeader { url: client.url().to_owned() }.into());
@@ -62,7 +58,7 @@ pub async fn settle_after_start(
     }
     let room = reclaim_space(client, quota).await?;
     result.after_start = Some(format!("etcd serves; {}", room.words()));
-    result.write(path)?;
+    result.write(&place.result())?;
     Ok((result, room))
 }
 
@@ -72,6 +68,7 @@ mod tests {
     use jiff::Timestamp;
     use lifeboat_etcd::server::RealEtcd;
     use lifeboat_etcd::status::EtcdMemberId;
+    use lifeboat_restore::file::outcome::FileRestorePhase;
 
     use super::*;
 
@@ -81,25 +78,25 @@ mod tests {
         let own = server.status().await.member_id;
         server.raise(AlarmType::Corrupt, own).await;
         server.restore_own_snapshot().await;
-        let path = server.data_dir.path().join("restore-result");
+        let place = EtcdDirectories::in_directory(server.data_dir.path());
         let client = server.client().await;
-        assert!(matches!(settle_after_start(&client, None, &path).await, Err(AfterStartError::NotRestored)));
+        assert!(matches!(settle_after_start(&client, None, &place).await, Err(AfterStartError::NotRestored)));
         let of = |cluster: &str| FileRestoreResult {
             cluster_id: Some(cluster.to_owned()),
             ..FileRestoreResult::begun(FileRestorePhase::Restored, "the data was restored".to_owned(), Timestamp::now())
         };
-        of("0123456789abcdef").write(&path).unwrap();
-        assert!(matches!(settle_after_start(&client, None, &path).await, Err(AfterStartError::OtherCluster { .. })));
+        of("0123456789abcdef").write(&place.result()).unwrap();
+        assert!(matches!(settle_after_start(&client, None, &place).await, Err(AfterStartError::OtherCluster { .. })));
         assert!(!server.fill(1, 1_000).await, "another's data is left alone");
-        of(&server.status().await.cluster_id.to_string()).write(&path).unwrap();
-        assert!(read_unsettled_restore(&path).is_some());
-        let after = settle_after_start(&client, None, &path).await.unwrap().0.after_start.unwrap();
-        assert!(after.contains("CORRUPT") && read_unsettled_restore(&path).is_none(), "{after}");
+        of(&server.status().await.cluster_id.to_string()).write(&place.result()).unwrap();
+        assert!(is_unsettled(&place));
+        let after = settle_after_start(&client, None, &place).await.unwrap().0.after_start.unwrap();
+        assert!(after.contains("CORRUPT") && !is_unsettled(&place), "{after}");
         assert!(server.fill(1, 1_000).await);
-        settle_after_start(&client, None, &path).await.unwrap();
+        settle_after_start(&client, None, &place).await.unwrap();
         // The members of the new cluster differ, and etcd cannot tell which is right.
         server.raise(AlarmType::Corrupt, EtcdMemberId(0)).await;
-        assert!(matches!(settle_after_start(&client, None, &path).await, Err(AfterStartError::RaisedSince)));
+        assert!(matches!(settle_after_start(&client, None, &place).await, Err(AfterStartError::RaisedSince)));
         assert!(!server.fill(1, 1_000).await, "it is still raised");
     }
 }

@@ -5,6 +5,7 @@ use std::io::{self, Read};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::Path;
 
+use lifeboat_master::data_volume::command_result::REINITIALIZE;
 use lifeboat_master::host::optional_file::none_if_missing;
 use rustix::fs::OFlags;
 
@@ -41,10 +42,10 @@ pub fn read_command(path: &Path) -> io::Result<CommandFileContent> {
     Ok(match content.trim() {
         // Whoever writes it is not done: a shell makes the file first and fills it then.
         "" => CommandFileContent::Nothing,
-        "reinitialize" => CommandFileContent::Reinitialize,
+        REINITIALIZE => CommandFileContent::Reinitialize,
         other => CommandFileContent::Refused {
             content: other.to_owned(),
-            words: "this command is not known; the only one is \"reinitialize\"".to_owned(),
+            words: format!("this command is not known; the only one is {REINITIALIZE:?}"),
         },
     })
 }

@@ -10,6 +10,7 @@ use lifeboat_master::data_volume::member_run::{MemberRunDirectory, MemberRunRequ
 use lifeboat_master::data_volume::new_data::check_space;
 use lifeboat_master::host::crashsafe;
 use lifeboat_master::waits::LOOK_AGAIN;
+use lifeboat_process::logging::LastLogged;
 use lifeboat_protocol::member::MemberDirectoryState;
 use lifeboat_restore::data_trees::DataTrees;
 use lifeboat_restore::host_restores::HostRestoreError;
@@ -42,12 +43,10 @@ pub fn has_new_data(place: &EtcdDirectories) -> bool {
 
 /// Obeys the command, or ends what was begun; tries again until that is done.
 pub async fn reinitialize(settings: &SupervisorSettings, child: ChildHandle) {
-    let mut said = String::new();
+    let mut logged = LastLogged::default();
     while let Err(error) = carry_out(settings, &child).await {
-        let words = error.to_string();
-        if words != said {
-            tracing::error!("the re-initialisation cannot continue: {words}");
-            said = words;
+        if logged.is_news(&error) {
+            tracing::error!("the re-initialisation cannot continue: {error}");
         }
         tokio::time::sleep(LOOK_AGAIN).await;
     }
@@ -109,7 +108,7 @@ async fn known_endpoints(settings: &SupervisorSettings, asked: Option<&MemberRun
 async fn check(settings: &SupervisorSettings, endpoints: &[String]) -> Result<ClusterReport, String> {
     let (place, urls) = (&settings.place, &settings.place.own.peer_urls);
     check_data_movable(place).map_err(|error| error.to_string())?;
-    let cluster = QuorumClient::new(&settings.own, endpoints.to_vec()).observe_settled(urls).await?;
+    let cluster = QuorumClient::new(&settings.own, urls, endpoints).observe_settled().await?;
     let own = own_entry(&cluster.members, urls).map(|member| member.id);
     check_leaving(&cluster, own)?;
     check_alarms(&cluster, own)?;

@@ -9,11 +9,12 @@ use lifeboat_etcd::client::MemberClient;
 use lifeboat_master::data_volume::command_result::{CommandOutcome, REINITIALIZE, answer_command};
 use lifeboat_master::host::tools::{EtcdMinorVersion, ask_version};
 use lifeboat_master::waits::LOOK_AGAIN;
+use lifeboat_process::logging::LastLogged;
 use lifeboat_restore::file::error::FileRestoreError;
 use lifeboat_restore::file::perform::{FileRestoreJob, FileRestoreOutcome, perform_restore};
 use lifeboat_restore::file::stage::RestoreTools;
 
-use super::after_start::{AfterStartError, read_unsettled_restore, settle_after_start};
+use super::after_start::{AfterStartError, is_unsettled, settle_after_start};
 use super::command_file::{self, CommandFileContent};
 use super::reinitialize::find_run;
 use super::settings::SupervisorSettings;
@@ -111,19 +112,15 @@ pub fn refuse(settings: &SupervisorSettings, command: &str, words: String) {
 }
 
 pub async fn settle_restore(settings: &SupervisorSettings) {
-    let path = settings.place.result();
-    let mut said = String::new();
-    while read_unsettled_restore(&path).is_some() {
+    let mut logged = LastLogged::default();
+    while is_unsettled(&settings.place) {
         tokio::time::sleep(LOOK_AGAIN).await;
         let Ok(own) = MemberClient::connect(&settings.own).await else { continue };
-        match settle_after_start(&own, settings.quota, &path).await {
+        match settle_after_start(&own, settings.quota, &settings.place).await {
             Ok((result, _)) => tracing::info!("{}", result.after_start.unwrap_or_default()),
             // The member has joined another cluster since.
             Err(AfterStartError::NotRestored | AfterStartError::OtherCluster { .. }) => return,
-            Err(error) if error.to_string() != said => {
-                said = error.to_string();
-                tracing::warn!(%error, "the snapshot's alarms were not cleared");
-            }
+            Err(error) if logged.is_news(&error) => tracing::warn!(%error, "the snapshot's alarms were not cleared"),
             Err(_) => {}
         }
     }

@@ -122,7 +122,7 @@ async fn overrule(node: NodeArguments, out: &mut (dyn Write + Send)) -> Result<(
 }
 
 async fn guard(once: bool, node: NodeArguments, cancel: &CancellationToken) -> Result<(), HostRestoreError> {
-    let _ = start_logging(&LogArguments { log_format: None, log_level: "info".to_owned() });
+    let _ = start_logging(&LogArguments::standard());
     let directory = GuardDirectory::below(&node.state_dir);
     let mut watch = GuardWatch::new(node);
     let standing = if once { watch.look().await? } else { watch.run(cancel).await };

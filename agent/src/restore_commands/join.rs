@@ -5,9 +5,8 @@ use std::io::{IsTerminal, Read, Write};
 use lifeboat_archives::archives::file::LocationFile;
 use lifeboat_archives::archives::{ArchiveLocationArguments, ClusterArchives, IdentityArguments};
 use lifeboat_master::node::NodeArguments;
-use lifeboat_restore::cluster::begin::{ExecutorInputs, start_executor};
+use lifeboat_restore::cluster::begin::start_executor_by_hand;
 use lifeboat_restore::cluster::code::JoinCode;
-use lifeboat_restore::cluster::request::request_of_host;
 use lifeboat_restore::cluster::sealing::{check_can_take_part, check_store_can_coordinate, seal_or_ask};
 use lifeboat_restore::host_restores::HostRestoreError;
 use lifeboat_restore::host_restores::executor_files::{ExecutorFiles, read_identity};
@@ -70,18 +69,14 @@ pub async fn run(
         let ask = async || parse_code(&ask(cancel).await?);
         seal_or_ask(&site, (&shelf.store, &shelf.cluster), given, ask).await?
     };
-    let request = request_of_host(&site.restore(&id).read_order_alone()?, &location.name());
-    let meeting = location.portable_files(place.keys())?;
-    start_executor(&site, &id, ExecutorInputs { request: Some(&request), meeting: &meeting, source: None, identity })
-        .await?;
+    start_executor_by_hand(&site, &id, &location, place.keys(), identity).await?;
     writeln!(out, "{} takes part in restore {id}", site.name)?;
     out.flush()?;
     if detach { Ok(()) } else { follow_restore(&site, &id, out, cancel).await }
 }
 
 fn parse_code(text: &str) -> Result<JoinCode, HostRestoreError> {
-    text.parse()
-        .map_err(|error: lifeboat_restore::cluster::code::InvalidJoinCode| HostRestoreError::Refused(error.to_string()))
+    text.parse::<JoinCode>().map_err(|error| HostRestoreError::Refused(error.to_string()))
 }
 
 /// Reads standard input: a line from a terminal, all of it from elsewhere. A thread of its own, which is left behind

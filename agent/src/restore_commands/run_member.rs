@@ -16,7 +16,7 @@ use super::run::RestoreRunArguments;
 /// After an error the journal cannot be used any more in this process: start it again.
 pub async fn run(arguments: RestoreRunArguments, cancel: &CancellationToken) -> Result<(), HostRestoreError> {
     let RestoreRunArguments { restore: id, site } = arguments;
-    let _ = start_logging(&LogArguments { log_format: None, log_level: "info".to_owned() });
+    let _ = start_logging(&LogArguments::standard());
     let site = discover_restore_host(site).await?;
     let directory = MemberRunDirectory::of(&site.lifeboat(), &id);
     let mut runtime = runtime_for_member(&site, &directory)?;

@@ -9,7 +9,6 @@ use std::collections::BTreeSet;
 use std::io::Write;
 
 use lifeboat_archives::archives::{ArchiveLocationArguments, ClusterArchives, IdentityArguments};
-use lifeboat_archives::keyring::Keyring;
 use lifeboat_crds::finding::FindingKind;
 use lifeboat_crds::manifest::Manifest;
 use lifeboat_crds::restore::{
@@ -22,14 +21,14 @@ use lifeboat_executor::StartedRestore;
 use lifeboat_master::data_volume::layout::MemberAddress;
 use lifeboat_master::node::NodeArguments;
 use lifeboat_master::runtime::start_turn::is_listening;
-use lifeboat_restore::cluster::begin::{ExecutorInputs, start_executor};
+use lifeboat_restore::cluster::begin::start_executor_by_hand;
 use lifeboat_restore::cluster::code::JoinCode;
 use lifeboat_restore::cluster::findings::{RequestForm, refused_safety};
+use lifeboat_restore::cluster::keys::HostRestoreKeys;
 use lifeboat_restore::cluster::order::{OrderInput, first_revision};
 use lifeboat_restore::cluster::plan::{
     HostAcknowledgements, NAMESPACE, approved_request, cluster_of, decide_safety, plan_restore,
 };
-use lifeboat_restore::cluster::request::request_of_host;
 use lifeboat_restore::cluster::safety::{find_refusal_of_etcd, find_refusal_of_location};
 use lifeboat_restore::cluster::sealing::{check_can_take_part, check_peer_url, check_store_can_coordinate, seal_here};
 use lifeboat_restore::host_restores::HostRestoreError;
@@ -157,8 +156,8 @@ pub async fn run(
     let (shelf, found) = ClusterArchives::open_wanted(&arguments.place, wanted, cancel).await?;
     check_restorable(&shelf, &found.manifest, identity.as_ref().map(|text| text.as_slice())).await?;
     let newest = shelf.newest_of_all().await?.map(|newest| newest.manifest);
-    let keyring = Keyring::of_host(&site.node.state_dir).current().await;
-    let survey = StartSurvey::read(&site, (&shelf.store, &found.manifest), newest.as_ref(), &keyring).await?;
+    let keys = HostRestoreKeys::of(&site, None).await;
+    let survey = StartSurvey::read(&site, (&shelf.store, &found.manifest), newest.as_ref(), &keys).await?;
     let serves = survey.facts.live.is_some();
 
     let refusal = find_safety_refusal(&arguments, &site, serves, &shelf).await?;
@@ -201,13 +200,14 @@ pub async fn run(
         now: survey.facts.now,
     };
     let again = |attempt| approved_request(&site.name, attempt, &request, &plan);
-    let started = publish_order(&site, &shelf.store, &keyring, &input, restore, again).await?;
-    begin((&arguments, identity), &site, started, &shelf, out, cancel).await
+    let started = publish_order(&shelf.store, &keys, &input, restore, again).await?;
+    begin((&arguments, identity), &site, &keys, started, &shelf, out, cancel).await
 }
 
 async fn begin(
     (arguments, identity): (&RestoreStartArguments, Option<Zeroizing<Vec<u8>>>),
     site: &RestoreHost,
+    keys: &HostRestoreKeys,
     started: StartedRestore,
     shelf: &ClusterArchives,
     out: &mut (dyn Write + Send),
@@ -217,13 +217,7 @@ async fn begin(
     let code = JoinCode { key: key.clone(), digest: digest.clone() };
     let shown = code.reveal();
     let location = arguments.place.read_location_file()?;
-    // What agents join by themselves they join without a private key.
-    let (key_file, agents) = match arguments.unlock.path() {
-        Some(_) => {
-            (" --identity KEYFILE", " The backup is encrypted, so run the command also on masters that have an agent.")
-        }
-        None => ("", ""),
-    };
+    let key_file = if arguments.unlock.path().is_some() { " --identity KEYFILE" } else { "" };
     let without_data = if arguments.without_data { " --without-data" } else { "" };
     let sealed = seal_here(site, (&shelf.store, &shelf.cluster), Some(code)).await?;
     if sealed != *restore_id {
@@ -236,24 +230,31 @@ async fn begin(
         "restore {restore_id} is ordered. Run on every other master, within {} s:\n\n  lifeboat restore join \
          --location FILE{key_file}{without_data} --code {}\n\nKeep the code secret: until the restore is over, it is \
          as powerful as a root password. Nothing is stopped before every master has the restored data on its \
-         disk.{agents}",
-        arguments.stage_seconds, *shown
+         disk.{}",
+        arguments.stage_seconds,
+        *shown,
+        what_agents_do(arguments, keys)
     )?;
     out.flush()?;
     // Only now: what nobody carries out must leave no private key behind.
-    let request = request_of_host(&site.restore(restore_id).read_order_alone()?, &location.name());
-    let meeting = location.portable_files(arguments.place.keys())?;
-    start_executor(
-        site,
-        restore_id,
-        ExecutorInputs { request: Some(&request), meeting: &meeting, source: None, identity },
-    )
-    .await?;
+    start_executor_by_hand(site, restore_id, &location, arguments.place.keys(), identity).await?;
     if arguments.detach {
         return Ok(());
     }
     follow_restore(site, restore_id, out, cancel).await?;
     Ok(writeln!(out, "{AFTERWARDS}")?)
+}
+
+/// They join by themselves what the installation's key has signed, but have no private key and give up no data.
+fn what_agents_do(arguments: &RestoreStartArguments, keys: &HostRestoreKeys) -> &'static str {
+    if arguments.unlock.path().is_some() {
+        " The backup is encrypted, so run the command also on masters that have an agent."
+    } else if keys.installation.signer.is_some() && !arguments.without_data {
+        " An agent that may restore and knows this location joins by itself within a minute; the command does no harm \
+         there."
+    } else {
+        ""
+    }
 }
 
 fn request_of(

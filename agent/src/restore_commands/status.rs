@@ -33,7 +33,7 @@ pub async fn run(arguments: RestoreStatusArguments, out: &mut (dyn Write + Send)
         let _ = writeln!(words, "{} (since {})", held.words, held.since);
     }
     // What cannot be read of other changes must not hide how these stand.
-    let from_file = FileRestoreResult::read(&site.place.result()).ok().flatten();
+    let from_file = FileRestoreResult::last(&site.place);
     if let Some(FileRestoreResult { start_time, message, .. }) = &from_file {
         let _ = writeln!(words, "last restore from a file, begun {start_time:.0}: {message}");
     }

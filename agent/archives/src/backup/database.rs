@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-use lifeboat_etcd::status::{EtcdClusterId, EtcdMemberId, MemberStatus};
-use lifeboat_master::data_volume::identity::read_wal_head;
+use lifeboat_etcd::status::MemberStatus;
+use lifeboat_master::data_volume::identity::read_wal_ids;
 use lifeboat_master::data_volume::layout::{database_in, wal_in};
 use lifeboat_master::host::discovery::EtcdDiscovery;
 use lifeboat_master::host::files::HostOptions;
@@ -15,9 +15,8 @@ pub fn find_database(host: &HostOptions, found: &EtcdDiscovery, status: &MemberS
     // Behind an address that somebody gave there may be a proxy, which can take a whole database in advance.
     overrides.endpoint.is_none().then_some(())?;
     let data_dir = found.data_dir.as_deref()?;
-    let head = read_wal_head(&root.resolve(&wal_in(data_dir, found.wal_dir.as_deref()))).ok()??;
-    let is_own = (EtcdClusterId(head.cluster_id), EtcdMemberId(head.node_id)) == (status.cluster_id, status.member_id);
-    is_own.then(|| root.resolve(&database_in(data_dir)))
+    let ids = read_wal_ids(&root.resolve(&wal_in(data_dir, found.wal_dir.as_deref()))).ok()??;
+    (ids == (status.cluster_id, status.member_id)).then(|| root.resolve(&database_in(data_dir)))
 }
 
 #[cfg(test)]

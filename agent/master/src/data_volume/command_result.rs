@@ -64,9 +64,7 @@ impl CommandResult {
     }
 
     pub fn write(&self, path: &Path) -> Result<(), FileWriteError> {
-        let mut text = serde_json::to_vec_pretty(self).unwrap_or_default();
-        text.push(b'\n');
-        crashsafe::replace_file(path, &text, 0o644)
+        crashsafe::replace_json(path, self, 0o644)
     }
 
     pub fn read(path: &Path) -> io::Result<Option<Self>> {

@@ -6,10 +6,13 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
+use lifeboat_crds::order::{EtcdClusterId, EtcdMemberId};
 use lifeboat_snapshot::{WAL_HEAD_BYTES, WalHead, parse_wal_head};
 use memchr::memmem;
 use prost::encoding::decode_varint;
 
+use super::error::DataVolumeError;
+use super::layout::EtcdDirectories;
 use super::stored_object::{is_encrypted, read_object};
 use crate::host::optional_file::none_if_missing;
 
@@ -33,6 +36,17 @@ pub fn read_wal_head(directory: &Path) -> io::Result<Option<WalHead>> {
         }
     }
     Ok(None)
+}
+
+/// Cluster and member that the WAL in a directory is of; nothing where there is none that etcd could run.
+pub fn read_wal_ids(directory: &Path) -> Result<Option<(EtcdClusterId, EtcdMemberId)>, DataVolumeError> {
+    let head = read_wal_head(directory).map_err(DataVolumeError::disk("read", directory))?;
+    Ok(head.map(|head| (EtcdClusterId(head.cluster_id), EtcdMemberId(head.node_id))))
+}
+
+/// The cluster of the data in place.
+pub fn read_placed_cluster(place: &EtcdDirectories) -> Result<Option<EtcdClusterId>, DataVolumeError> {
+    Ok(read_wal_ids(&place.wal())?.map(|(cluster, _)| cluster))
 }
 
 /// What a database tells of the Kubernetes cluster that it is of: the namespace kube-system, in every version that lies

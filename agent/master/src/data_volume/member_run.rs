@@ -9,6 +9,7 @@ use lifeboat_crds::journal::{Journal, MemberRecord};
 use lifeboat_crds::mark::Outcome;
 use lifeboat_crds::order::RestoreId;
 use lifeboat_crds::restore::MemberEnd;
+use lifeboat_crds::status_message;
 use lifeboat_protocol::member::MemberJournalSummary;
 use rustix::fs::RenameFlags;
 use serde::de::DeserializeOwned;
@@ -110,7 +111,7 @@ impl MemberRunDirectory {
         let making = self.root.with_file_name(format!("{MAKING}{}", self.id));
         crashsafe::remove_tree(&making)?;
         crashsafe::make_directory(&making, 0o700)?;
-        crashsafe::replace_file(&making.join(ASKED), &serde_json::to_vec_pretty(asked).unwrap_or_default(), PRIVATE)?;
+        crashsafe::replace_json(&making.join(ASKED), asked, PRIVATE)?;
         begin_journal(&making, records)?;
         rename_durably(&making, &self.root, RenameFlags::empty())
     }
@@ -143,9 +144,14 @@ impl MemberRunDirectory {
         read_document(&self.end_file())
     }
 
+    /// An end of this run, not written down yet.
+    pub fn ending(&self, rejoined: bool, message: &str) -> MemberEnd {
+        MemberEnd { restore_id: self.id.to_string(), rejoined, message: status_message(message) }
+    }
+
     /// Writes down how it ended: the last thing that is done.
     pub fn write_end(&self, end: &MemberEnd) -> Result<(), DataVolumeError> {
-        Ok(crashsafe::replace_file(&self.end_file(), &serde_json::to_vec_pretty(end).unwrap_or_default(), PRIVATE)?)
+        Ok(crashsafe::replace_json(&self.end_file(), end, PRIVATE)?)
     }
 
     /// How far it is, by its journal; as at the beginning where that cannot be read.

@@ -11,7 +11,7 @@ use serde::Deserialize;
 
 use super::directories::{inode_number, rename_durably};
 use super::error::DataVolumeError;
-use super::identity::read_wal_head;
+use super::identity::read_wal_ids;
 use super::layout::{EtcdDirectories, PRIVATE};
 use super::member_run::{MemberRunDirectory, MemberRunRequest};
 use crate::host::crashsafe;
@@ -82,9 +82,7 @@ fn records_of(place: &EtcdDirectories, journal: &ReleasedMemberJournal) -> Resul
         let placed = inode_number(&place.member())?;
         // Once etcd has written data as the new member, that must not be taken from it.
         if placed.is_some() && placed != journal.old_inode {
-            let wal = place.wal();
-            let head = read_wal_head(&wal).map_err(DataVolumeError::disk("read", &wal))?;
-            records.extend(head.map(|head| MemberRecord::Started { member: EtcdMemberId(head.node_id) }));
+            records.extend(read_wal_ids(&place.wal())?.map(|(_, member)| MemberRecord::Started { member }));
         }
     }
     if let Some(member) = journal.done.as_ref().and_then(member) {

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{CWD, OFlags, RenameFlags, renameat_with};
 use rustix::io::Errno;
+use serde::Serialize;
 
 use super::optional_file::none_if_missing;
 
@@ -76,6 +77,13 @@ pub fn replace_file(path: &Path, content: &[u8], mode: u32) -> Result<(), FileWr
     let temporary = TemporaryFile::write(path, content, mode)?;
     std::fs::rename(&temporary.0, path).map_err(FileWriteError::at("renamed into place", path))?;
     sync_parent(path)
+}
+
+/// A document that people read too.
+pub fn replace_json(path: &Path, value: &impl Serialize, mode: u32) -> Result<(), FileWriteError> {
+    let text =
+        serde_json::to_string_pretty(value).map_err(|error| FileWriteError::at("written", path)(error.into()))?;
+    replace_file(path, (text + "\n").as_bytes(), mode)
 }
 
 pub fn replace_link(path: &Path, target: &Path) -> Result<(), FileWriteError> {

@@ -143,9 +143,7 @@ impl GuardDirectory {
     }
 
     fn write<T: Serialize>(&self, name: &str, value: &T) -> Result<(), FileWriteError> {
-        let path = self.root.join(name);
-        let text = serde_json::to_vec_pretty(value).unwrap_or_default();
         crashsafe::make_private_directory(&self.root)?;
-        crashsafe::replace_file(&path, &text, 0o600)
+        crashsafe::replace_json(&self.root.join(name), value, 0o600)
     }
 }

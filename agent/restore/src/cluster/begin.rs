@@ -1,12 +1,12 @@
 //! Sets the executor of a sealed order off, with all that it needs and the order does not say: afterwards nobody is
 //! there to be asked. Writes this host only.
 
-use lifeboat_archives::archives::file::PortableFile;
+use lifeboat_archives::archives::file::{LocationFile, PortableFile, StoreKeyArguments};
 use lifeboat_crds::EtcdRestoreSpec;
 use lifeboat_crds::order::RestoreId;
 use zeroize::Zeroizing;
 
-use crate::cluster::request::keep_request;
+use crate::cluster::request::{keep_request, request_of_host};
 use crate::host_restores::HostRestoreError;
 use crate::host_restores::executor_files::ExecutorFiles;
 use crate::host_restores::launch::{ExecutorKind, launch_executor};
@@ -34,4 +34,18 @@ pub async fn start_executor(
     }
     ExecutorFiles::of(&site.node.state_dir, id).keep(meeting, source, identity, &site.data_dir)?;
     launch_executor(site, ExecutorKind::Restore, id).await
+}
+
+/// The same for a restore that people start or join on this master: one location, of which they have a file.
+pub async fn start_executor_by_hand(
+    site: &RestoreHost,
+    id: &RestoreId,
+    location: &LocationFile,
+    keys: &StoreKeyArguments,
+    identity: Option<Zeroizing<Vec<u8>>>,
+) -> Result<(), HostRestoreError> {
+    let request = request_of_host(&site.restore(id).read_order_alone()?, &location.name());
+    let meeting = location.portable_files(keys)?;
+    start_executor(site, id, ExecutorInputs { request: Some(&request), meeting: &meeting, source: None, identity })
+        .await
 }

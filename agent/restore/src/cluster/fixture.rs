@@ -4,10 +4,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use lifeboat_crds::NodeName;
-use lifeboat_crds::mac::RestoreKey;
 use lifeboat_crds::order::{EtcdClusterId, Order};
-use lifeboat_crds::signing::KnownKeys;
-use lifeboat_executor::{NodeData, OrderDraft, RestoreDirectory, SealOutcome, SealedOrder, seal_newest, start_restore};
+use lifeboat_executor::{NodeData, RestoreDirectory, SealOutcome, SealedOrder, seal_newest};
+use lifeboat_master::host::keys::HostKeys;
 use lifeboat_storage::{MemoryStore, ObjectStore};
 
 use super::code::JoinCode;
@@ -22,21 +21,16 @@ pub struct MasterWithOrder {
 
 /// Begins the restore on the master with this directory; the code by which others join it.
 pub async fn start(lifeboat: &Path, store: &Arc<dyn ObjectStore>, order: Order) -> JoinCode {
-    let nobody = HostRestoreKeys { lifeboat: lifeboat.to_owned(), entered: None, signer: None };
-    let draft = OrderDraft { order, key: RestoreKey::new([7; 32]) };
-    let started = start_restore(lifeboat, store, &draft, None, (&KnownKeys::default(), &nobody)).await.unwrap();
+    let nobody = HostRestoreKeys { lifeboat: lifeboat.to_owned(), entered: None, installation: HostKeys::default() };
+    let started = nobody.publish(store, order).await.unwrap();
     JoinCode { key: started.key, digest: started.digest }
 }
 
 /// The master of this name seals the order that lies there, with the keys that it has.
-pub async fn seal(
-    name: &str,
-    place: (&Arc<dyn ObjectStore>, &str),
-    (known, keys): (&KnownKeys, &HostRestoreKeys),
-) -> MasterWithOrder {
+pub async fn seal(name: &str, place: (&Arc<dyn ObjectStore>, &str), keys: &HostRestoreKeys) -> MasterWithOrder {
     let (node, placed_cluster) = (NodeName::from(name), Some(EtcdClusterId(9)));
     let volume = NodeData { node, placed_cluster, peers: Vec::new(), rejoins: false };
-    let sealed = seal_newest(&keys.lifeboat, place, (known, keys), &volume).await.unwrap();
+    let sealed = seal_newest(&keys.lifeboat, place, keys.trust(), &volume).await.unwrap();
     let SealOutcome::Sealed(_, directory) = sealed else { panic!("{sealed:?}") };
     let sealed = directory.read(&volume.node).unwrap();
     MasterWithOrder { name: volume.node, directory, sealed }
@@ -51,8 +45,9 @@ pub async fn masters(dir: &Path) -> Vec<MasterWithOrder> {
     let code = start(&home("m0"), &store, order).await;
     let mut masters = Vec::new();
     for name in ["m0", "m1", "m2"] {
-        let keys = HostRestoreKeys { lifeboat: home(name), entered: Some(code.clone()), signer: None };
-        masters.push(seal(name, (&store, &cluster), (&KnownKeys::default(), &keys)).await);
+        let keys =
+            HostRestoreKeys { lifeboat: home(name), entered: Some(code.clone()), installation: HostKeys::default() };
+        masters.push(seal(name, (&store, &cluster), &keys).await);
     }
     masters
 }

@@ -2,32 +2,57 @@
 //! that follow from the installation's key.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
+use lifeboat_archives::keyring::Keyring;
 use lifeboat_crds::mac::RestoreKey;
 use lifeboat_crds::order::{Order, OrderDigest};
-use lifeboat_crds::signing::SigningKey;
-use lifeboat_executor::{KnownRestoreKeys, SealedOrder, find_restores};
+use lifeboat_crds::signing::KnownKeys;
+use lifeboat_executor::{
+    KnownRestoreKeys, OrderDraft, RestoreStartError, SealedOrder, StartedRestore, find_restores, start_restore,
+};
+use lifeboat_master::host::keys::HostKeys;
+use lifeboat_storage::ObjectStore;
 
 use super::code::JoinCode;
+use crate::host_restores::restore_host::RestoreHost;
 
 #[derive(Clone, Debug)]
 pub struct HostRestoreKeys {
     /// `<dataDir>/lifeboat`.
     pub lifeboat: PathBuf,
     pub entered: Option<JoinCode>,
-    pub signer: Option<SigningKey>,
-}
-
-/// The key of an order in the making: one that every host with the installation's key finds by itself, or, on a host
-/// without one, any, which travels as the join code alone.
-pub fn new_restore_key(signer: Option<&SigningKey>, order: &Order) -> RestoreKey {
-    match signer {
-        Some(signer) => RestoreKey::of_installation(signer, &order.restore_id, &order.token),
-        None => RestoreKey::new(rand::random()),
-    }
+    pub installation: HostKeys,
 }
 
 impl HostRestoreKeys {
+    /// As they lie on this master.
+    pub async fn of(site: &RestoreHost, entered: Option<JoinCode>) -> Self {
+        let installation = Keyring::of_host(&site.node.state_dir).current().await;
+        Self { lifeboat: site.lifeboat(), entered, installation }
+    }
+
+    /// Whose signatures count, and which orders have a key here.
+    pub fn trust(&self) -> (&KnownKeys, &dyn KnownRestoreKeys) {
+        (&self.installation.known, self)
+    }
+
+    /// Makes an order count. Its key is one that every host with the installation's key finds by itself; on a host
+    /// without that it is any, and travels as the join code alone.
+    pub async fn publish(
+        &self,
+        store: &Arc<dyn ObjectStore>,
+        order: Order,
+    ) -> Result<StartedRestore, RestoreStartError> {
+        let key = self.derived(&order).unwrap_or_else(|| RestoreKey::new(rand::random()));
+        let signer = self.installation.signer.as_ref();
+        start_restore(&self.lifeboat, store, &OrderDraft { order, key }, signer, self.trust()).await
+    }
+
+    fn derived(&self, order: &Order) -> Option<RestoreKey> {
+        Some(RestoreKey::of_installation(self.installation.signer.as_ref()?, &order.restore_id, &order.token))
+    }
+
     fn sealed(&self) -> impl Iterator<Item = SealedOrder> {
         let here = find_restores(&self.lifeboat).unwrap_or_default();
         here.into_iter().filter_map(|(_, directory)| {
@@ -42,11 +67,7 @@ impl KnownRestoreKeys for HostRestoreKeys {
         if let Some(code) = self.entered.as_ref().filter(|code| code.digest == *digest) {
             return Some(code.key.clone());
         }
-        let sealed = self.sealed().find(|sealed| sealed.digest == *digest).map(|sealed| sealed.key);
-        sealed.or_else(|| {
-            let signer = self.signer.as_ref()?;
-            Some(RestoreKey::of_installation(signer, &order.restore_id, &order.token))
-        })
+        self.sealed().find(|sealed| sealed.digest == *digest).map(|sealed| sealed.key).or_else(|| self.derived(order))
     }
 
     fn believes(&self, digest: &OrderDigest) -> bool {

@@ -20,6 +20,7 @@ use lifeboat_master::data_volume::layout::MemberAddress;
 use lifeboat_master::host::fingerprint::ConfigFingerprints;
 
 use super::findings::{InspectionFacts, RequestForm, plan_findings, plan_report};
+use super::request::spec_of;
 
 /// Namespace of a restore that no object asked for.
 pub const NAMESPACE: &str = "host";
@@ -111,13 +112,7 @@ pub fn decide_safety(
 }
 
 pub fn approved_request(own: &NodeName, attempt: i32, request: &ClusterRestore, plan: &RestorePlan) -> EtcdRestore {
-    let spec = EtcdRestoreSpec {
-        cluster: Some(request.clone()),
-        member: None,
-        approval: String::new(),
-        attempt,
-        cancel: false,
-    };
+    let spec = spec_of(request.clone(), attempt);
     let approval = code_of_plan(NAMESPACE, own.as_str(), &spec, plan).unwrap_or_default();
     let mut restore = EtcdRestore::new(own.as_str(), EtcdRestoreSpec { approval, ..spec });
     restore.status = Some(EtcdRestoreStatus { plan: Some(plan.clone()), ..EtcdRestoreStatus::default() });
@@ -218,6 +213,7 @@ pub fn cluster_of(cluster: &ManifestCluster) -> EtcdClusterId {
 /// Members that the request forgets. No master takes part in an order that leaves one of them out: its data would go on
 /// as a cluster of its own.
 fn left_out(request: &ClusterRestore, facts: &HostPlanFacts, members: &[ListedMember]) -> Vec<Finding> {
+    // Letter by letter, as each master will when it seals the order.
     let is_same = |one: &str, other: &str| one.trim_end_matches('/') == other.trim_end_matches('/');
     let is_named = |url: &String| members.iter().flat_map(|member| &member.peer_urls).any(|named| is_same(named, url));
     let living = facts.live.iter().flat_map(|status| &status.members);

@@ -30,29 +30,26 @@ pub fn request_of_host(order: &Order, location: &str) -> EtcdRestoreSpec {
         backup_id: order.backup.backup_id.as_str().to_owned(),
     };
     let Order { lost, hold_before_release, restart_kubelets, timeouts, safety, .. } = order;
-    EtcdRestoreSpec {
-        cluster: Some(ClusterRestore {
-            from: RestoreSource { archive: Some(archive), ..RestoreSource::default() },
-            lost: lost.iter().map(|member| member.node_name.clone()).collect(),
-            coordination_ref: None,
-            hold_before_release: *hold_before_release,
-            safety_backup: match safety {
-                OrderedSafety::Required => SafetyBackup::Required,
-                OrderedSafety::BestEffort => SafetyBackup::BestEffort,
-                OrderedSafety::Skipped => SafetyBackup::Skip,
-            },
-            decryption: None,
-            restart_kubelets: *restart_kubelets,
-            timeouts: RestoreTimeouts {
-                stage_seconds: timeouts.stage_seconds,
-                outage_seconds: timeouts.outage_seconds,
-            },
-        }),
-        member: None,
-        approval: String::new(),
-        attempt: 1,
-        cancel: false,
-    }
+    let request = ClusterRestore {
+        from: RestoreSource { archive: Some(archive), ..RestoreSource::default() },
+        lost: lost.iter().map(|member| member.node_name.clone()).collect(),
+        coordination_ref: None,
+        hold_before_release: *hold_before_release,
+        safety_backup: match safety {
+            OrderedSafety::Required => SafetyBackup::Required,
+            OrderedSafety::BestEffort => SafetyBackup::BestEffort,
+            OrderedSafety::Skipped => SafetyBackup::Skip,
+        },
+        decryption: None,
+        restart_kubelets: *restart_kubelets,
+        timeouts: RestoreTimeouts { stage_seconds: timeouts.stage_seconds, outage_seconds: timeouts.outage_seconds },
+    };
+    spec_of(request, 1)
+}
+
+/// Not approved yet.
+pub fn spec_of(request: ClusterRestore, attempt: i32) -> EtcdRestoreSpec {
+    EtcdRestoreSpec { cluster: Some(request), member: None, approval: String::new(), attempt, cancel: false }
 }
 
 /// The spec that was kept, as JSON; nothing where none was, or it is too large to be told.

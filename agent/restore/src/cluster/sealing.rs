@@ -2,12 +2,11 @@
 
 use std::sync::Arc;
 
-use lifeboat_archives::keyring::Keyring;
 use lifeboat_crds::order::{EtcdClusterId, RestoreId};
 use lifeboat_crds::{NodeName, layout};
 use lifeboat_etcd::status::{MemberStatus, fetch_member};
 use lifeboat_executor::{JoinableOrder, NodeData, OrderLookup, SealOutcome, find_newest, has_unproven, seal_offered};
-use lifeboat_master::data_volume::identity::read_wal_head;
+use lifeboat_master::data_volume::identity::read_placed_cluster;
 use lifeboat_master::data_volume::layout::MemberAddress;
 use lifeboat_master::host::discovery::restore_obstacle;
 use lifeboat_master::host::endpoint::{address_of, host_and_port};
@@ -16,11 +15,11 @@ use lifeboat_storage::{ErrorClass, ObjectKey, ObjectStore, probe_racing_creates}
 
 use super::code::JoinCode;
 use super::keys::HostRestoreKeys;
-use crate::file::peer_url::is_same_host_and_port;
 use crate::file::waiting::is_rejoining;
 use crate::host_restores::HostRestoreError;
 use crate::host_restores::restore_host::RestoreHost;
 use crate::host_restores::under_way::refuse_while_something_waits;
+use crate::peer_url::is_same_host_and_port;
 
 /// What keeps this master from taking part, whatever it is asked for: found out later, the API would be away already.
 pub fn check_can_take_part(site: &RestoreHost) -> Result<(), HostRestoreError> {
@@ -84,7 +83,7 @@ pub async fn seal_here(
     place: (&Arc<dyn ObjectStore>, &str),
     code: Option<JoinCode>,
 ) -> Result<RestoreId, HostRestoreError> {
-    sealed(look_for_order(site, place, code).await?)
+    sealed(look_for_order(site, place, &HostRestoreKeys::of(site, code).await).await?)
 }
 
 /// As [`seal_here`]; asks for a join code only where none was given, an order lies there, and its key is not known
@@ -96,12 +95,15 @@ pub async fn seal_or_ask(
     ask: impl AsyncFnOnce() -> Result<JoinCode, HostRestoreError>,
 ) -> Result<RestoreId, HostRestoreError> {
     let is_given = given.is_some();
-    match look_for_order(site, place, given).await? {
-        SealOutcome::Nothing if !is_given && !has_unproven_order(site, place).await? => Err(HostRestoreError::Refused(
-            "no restore is under way in this location: run `lifeboat restore start` on one master first; it prints \
-             the command to run here"
-                .to_owned(),
-        )),
+    let keys = HostRestoreKeys::of(site, given).await;
+    match look_for_order(site, place, &keys).await? {
+        SealOutcome::Nothing if !is_given && !has_unproven(place, keys.trust(), &site.name).await? => {
+            Err(HostRestoreError::Refused(
+                "no restore is under way in this location: run `lifeboat restore start` on one master first; it \
+                 prints the command to run here"
+                    .to_owned(),
+            ))
+        }
         SealOutcome::WantsJoinCode(_) | SealOutcome::Nothing if !is_given => {
             seal_here(site, place, Some(ask().await?)).await
         }
@@ -109,37 +111,17 @@ pub async fn seal_or_ask(
     }
 }
 
-async fn has_unproven_order(
-    site: &RestoreHost,
-    place: (&Arc<dyn ObjectStore>, &str),
-) -> Result<bool, HostRestoreError> {
-    let keyring = Keyring::of_host(&site.node.state_dir).current().await;
-    let keys = HostRestoreKeys { lifeboat: site.lifeboat(), entered: None, signer: keyring.signer.clone() };
-    Ok(has_unproven(place, (&keyring.known, &keys), &site.name).await?)
-}
-
 /// Looks for the newest order in the location, and seals it where this master takes part.
 pub async fn look_for_order(
     site: &RestoreHost,
-    (store, cluster): (&Arc<dyn ObjectStore>, &str),
-    code: Option<JoinCode>,
+    place: (&Arc<dyn ObjectStore>, &str),
+    keys: &HostRestoreKeys,
 ) -> Result<SealOutcome, HostRestoreError> {
-    match find_order(site, (store, cluster), code).await? {
+    match find_newest(place, keys.trust(), &site.name).await? {
         OrderLookup::Order(offer) => seal_order(site, &offer).await,
         OrderLookup::Nothing => Ok(SealOutcome::Nothing),
         OrderLookup::WantsJoinCode(id) => Ok(SealOutcome::WantsJoinCode(id)),
     }
-}
-
-/// Looks for the newest order in the location, and seals nothing.
-pub async fn find_order(
-    site: &RestoreHost,
-    place: (&Arc<dyn ObjectStore>, &str),
-    code: Option<JoinCode>,
-) -> Result<OrderLookup, HostRestoreError> {
-    let keyring = Keyring::of_host(&site.node.state_dir).current().await;
-    let keys = HostRestoreKeys { lifeboat: site.lifeboat(), entered: code, signer: keyring.signer.clone() };
-    Ok(find_newest(place, (&keyring.known, &keys), &site.name).await?)
 }
 
 /// After an error nothing was sealed.
@@ -189,11 +171,7 @@ pub async fn fetch_serving_status(site: &RestoreHost) -> Option<MemberStatus> {
 
 /// Cluster id in the data in place; nothing where there is none that etcd could run, or that is to be kept.
 pub fn placed_cluster(site: &RestoreHost) -> Result<Option<EtcdClusterId>, HostRestoreError> {
-    if site.without_data {
-        return Ok(None);
-    }
-    let head = read_wal_head(&site.place.wal())?;
-    Ok(head.map(|head| EtcdClusterId(head.cluster_id)))
+    Ok(if site.without_data { None } else { read_placed_cluster(&site.place)? })
 }
 
 #[cfg(test)]

@@ -23,7 +23,8 @@ async fn joined(peer_url: &str, change: impl FnOnce(&std::path::Path)) -> Result
     let code = fixture::start(&root.path().join("author"), &store, order).await;
     // Whatever serves on the machine of the test is not asked.
     let site = RestoreHost { without_data: true, ..site(root.path()).await.unwrap() };
-    look_for_order(&site, (&store, &cluster), Some(code)).await.map_err(|error| error.to_string())
+    let keys = HostRestoreKeys::of(&site, Some(code)).await;
+    look_for_order(&site, (&store, &cluster), &keys).await.map_err(|error| error.to_string())
 }
 
 const OWN: &str = "https://10.0.0.11:2380";

@@ -13,7 +13,7 @@ use lifeboat_master::host::shell_words::shell_word;
 use lifeboat_snapshot::{SnapshotDatabase, SnapshotMember};
 
 use super::order::OrderError;
-use super::peer_url::{is_same_host_and_port, is_same_url, parse_peer_url};
+use crate::peer_url::{are_same_urls, is_among, is_same_host_and_port, parse_peer_url};
 
 const NAMELESS: &str = "NAME";
 
@@ -80,8 +80,7 @@ pub struct MemberSources<'m> {
 pub fn choose_members(sources: &MemberSources<'_>) -> Result<Vec<MemberAddress>, OrderError> {
     let MemberSources { file, here, named, lost, own: _, begins_alone: _ } = sources;
     let is_lost = |member: &MemberAddress| {
-        let is_meant =
-            |word: &String| member.name == *word || member.peer_urls.iter().any(|url| is_same_url(url, word));
+        let is_meant = |word: &String| member.name == *word || is_among(word, &member.peer_urls);
         lost.iter().filter(|word| !word.is_empty()).any(is_meant)
     };
     let there = |list: &[MemberAddress]| -> Vec<MemberAddress> {
@@ -169,12 +168,6 @@ fn is_same_member(one: &MemberAddress, other: &MemberAddress) -> bool {
         && are_same_urls(&one.peer_urls, &other.peer_urls)
 }
 
-pub fn are_same_urls(one: &[String], other: &[String]) -> bool {
-    let within =
-        |one: &[String], other: &[String]| one.iter().all(|url| other.iter().any(|next| is_same_url(url, next)));
-    within(one, other) && within(other, one)
-}
-
 fn is_on_loopback(member: &MemberAddress) -> bool {
     let is_loopback = |url: &String| {
         let host = host_and_port(url).map(|(host, _)| host);
@@ -215,7 +208,7 @@ fn as_etcd_takes_them(mut members: Vec<MemberAddress>) -> Result<Vec<MemberAddre
         if before.iter().any(|other| other.name == member.name) {
             return refused(format!("two members are called {}: start each with its own --name first", member.name));
         }
-        let has = |url: &&String| before.iter().flat_map(|other| &other.peer_urls).any(|other| is_same_url(url, other));
+        let has = |url: &&String| before.iter().any(|other| is_among(url, &other.peer_urls));
         if let Some(url) = member.peer_urls.iter().find(has) {
             return refused(format!("two members have the peer URL {url}"));
         }

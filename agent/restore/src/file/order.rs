@@ -9,7 +9,8 @@ use lifeboat_snapshot::SnapshotDatabase;
 use serde::{Deserialize, Serialize};
 use sha1::{Digest, Sha1};
 
-use super::members::{MemberSources, are_same_urls, choose_members};
+use super::members::{MemberSources, choose_members};
+use crate::peer_url::are_same_urls;
 
 pub use lifeboat_crds::order::BUMP;
 use lifeboat_etcd::status::{EtcdClusterId, EtcdMemberId};

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 use lifeboat_crds::member::LastRestore;
-use lifeboat_crds::{Time, whole_seconds};
-use lifeboat_master::data_volume::layout::{FileRestoreId, result_in};
+use lifeboat_crds::{Time, status_message, whole_seconds};
+use lifeboat_master::data_volume::layout::{EtcdDirectories, FileRestoreId, result_in};
 use lifeboat_master::host::crashsafe::{self, FileWriteError};
 use lifeboat_master::host::optional_file::read_json;
 use serde::{Deserialize, Serialize};
@@ -90,13 +90,21 @@ impl FileRestoreResult {
     }
 
     pub fn write(&self, path: &Path) -> Result<(), FileWriteError> {
-        let mut text = serde_json::to_vec_pretty(self).unwrap_or_default();
-        text.push(b'\n');
-        crashsafe::replace_file(path, &text, MODE)
+        crashsafe::replace_json(path, self, MODE)
     }
 
     pub fn read(path: &Path) -> io::Result<Option<Self>> {
         read_json(path)
+    }
+
+    /// The one of this volume; nothing where it cannot be read.
+    pub fn last(place: &EtcdDirectories) -> Option<Self> {
+        Self::read(&place.result()).ok().flatten()
+    }
+
+    /// The same, where that restore was done.
+    pub fn last_done(place: &EtcdDirectories) -> Option<Self> {
+        Self::last(place).filter(|result| result.state == FileRestorePhase::Restored)
     }
 }
 
@@ -141,7 +149,7 @@ fn told(result: FileRestoreResult) -> LastRestore {
         restore_id,
         attempt: 1,
         outcome: outcome.to_owned(),
-        message: message.chars().take(4_096).collect(),
+        message: status_message(&message),
         // It was a file, whatever that came from.
         backup_id: None,
         revision,

@@ -8,11 +8,10 @@ use std::sync::atomic::AtomicBool;
 use jiff::Timestamp;
 use lifeboat_crds::journal::{ExchangedInodes, JournalRecord};
 use lifeboat_crds::mark::Outcome;
-use lifeboat_etcd::status::EtcdClusterId;
 use lifeboat_master::data_volume::directories::check_exchangeable;
 use lifeboat_master::data_volume::error::DataVolumeError;
 use lifeboat_master::data_volume::exclusive_access::{FileLock, check_no_open_files, lock_node};
-use lifeboat_master::data_volume::identity::read_wal_head;
+use lifeboat_master::data_volume::identity::read_placed_cluster;
 use lifeboat_master::data_volume::journal::{JournalFile, begin_journal};
 use lifeboat_master::data_volume::layout::{EtcdDirectories, FileRestoreId, PRIVATE};
 use lifeboat_master::data_volume::new_data::{name_old_data, remove_stand_ins};
@@ -69,12 +68,6 @@ pub fn digest_of(order: &FileOrder, path: &Path) -> Result<String, FileRestoreEr
     order.digest().map_err(|source| FileRestoreError::BadOrder { path: path.to_owned(), source })
 }
 
-pub fn live_cluster(place: &EtcdDirectories) -> Result<Option<EtcdClusterId>, FileRestoreError> {
-    let wal = place.wal();
-    let head = read_wal_head(&wal).map_err(FileRestoreError::disk("read", &wal))?;
-    Ok(head.map(|head| EtcdClusterId(head.cluster_id)))
-}
-
 /// The restore that counts here: the one whose exchange was begun, else the one that is staged.
 pub struct FollowedRestore {
     id: Option<FileRestoreId>,
@@ -96,7 +89,7 @@ fn read_volume(
     journal: JournalSummary,
     order: Option<&FileOrder>,
 ) -> Result<DataVolumeState, FileRestoreError> {
-    let live = live_cluster(place)?;
+    let live = read_placed_cluster(place)?;
     Ok(DataVolumeState {
         has_file: exists(&place.restore_db())?,
         has_failed: exists(&place.failed())?,
@@ -157,7 +150,9 @@ pub fn perform_locked(
 /// A kill between removing the file and its order leaves the order; one that is being staged is another's.
 fn forget_order(place: &EtcdDirectories) -> Result<(), FileRestoreError> {
     match read_order(&place.order()) {
-        Ok(order) if live_cluster(place)? == Some(order.cluster_id()) => Ok(crashsafe::remove_file(&place.order())?),
+        Ok(order) if read_placed_cluster(place)? == Some(order.cluster_id()) => {
+            Ok(crashsafe::remove_file(&place.order())?)
+        }
         Ok(_) | Err(_) => Ok(()),
     }
 }
@@ -297,7 +292,7 @@ impl<'r> FileRestoreRun<'r> {
         if old_wal.into_iter().chain(&directory.staged_wal).any(|wal| wal.exists()) {
             result.old_wal = old_wal.and_then(|wal| wal.file_name()).map(Into::into);
         }
-        let earlier = FileRestoreResult::read(&place.result()).ok().flatten();
+        let earlier = FileRestoreResult::last(place);
         if let Some(earlier) = earlier.filter(|earlier| earlier.order_digest == result.order_digest) {
             result.start_time = earlier.start_time;
         }
@@ -349,7 +344,7 @@ fn give_up(place: &EtcdDirectories, error: &FileRestoreError) {
     if let Err(error) = hold {
         tracing::error!(%error, "restore.db cannot be renamed, so the restore is tried again at the next start");
     }
-    let earlier = FileRestoreResult::read(&place.result()).ok().flatten();
+    let earlier = FileRestoreResult::last(place);
     let now = Timestamp::now();
     let mut result = earlier
         .filter(|earlier| earlier.state == FileRestorePhase::Staging || earlier.state == FileRestorePhase::Swapping)

@@ -9,8 +9,7 @@ use std::process::{Child, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use lifeboat_etcd::status::{EtcdClusterId, EtcdMemberId};
-use lifeboat_master::data_volume::identity::read_wal_head;
+use lifeboat_master::data_volume::identity::read_wal_ids;
 use lifeboat_master::data_volume::layout::{EtcdDirectories, StagingArea};
 use lifeboat_master::data_volume::new_data::{DataOwner, check_space, clear_staging};
 use lifeboat_master::host::child::child_command;
@@ -186,11 +185,10 @@ pub fn hand_to_owner(path: &Path, owner: DataOwner, label: Option<&[u8]>) -> Res
 
 fn check_result(staging: &StagingJob<'_>) -> Result<(), FileRestoreError> {
     let StagingJob { place, directory, file: _, proven, order, tool: _, stop } = staging;
-    let wal = directory.staged_wal();
-    let head = read_wal_head(&wal).map_err(FileRestoreError::disk("read", &wal))?;
     let differs = |words: String| Err(FileRestoreError::ReadBack(words));
-    let Some(head) = head else { return differs("its WAL has no header".to_owned()) };
-    let (cluster, member) = (EtcdClusterId(head.cluster_id), EtcdMemberId(head.node_id));
+    let Some((cluster, member)) = read_wal_ids(&directory.staged_wal())? else {
+        return differs("its WAL has no header".to_owned());
+    };
     if cluster != order.cluster_id() || Some(member) != order.member_id(&place.own.name) {
         return differs(format!(
             "it is member {member} of cluster {cluster}, but the order is for cluster {}",

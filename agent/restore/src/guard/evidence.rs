@@ -7,12 +7,11 @@ use std::time::SystemTime;
 
 use futures::future::join_all;
 use lifeboat_archives::archives::file::{LocationFile, StoreKeyArguments};
-use lifeboat_archives::keyring::Keyring;
 use lifeboat_crds::journal::DecisionSource;
 use lifeboat_crds::order::{EtcdClusterId, Order};
 use lifeboat_etcd::peer::fetch_peer_cluster;
 use lifeboat_executor::{OrderProof, PublishedOrder, PublishedOrders, RestoreDirectory, find_restores};
-use lifeboat_master::data_volume::identity::read_wal_head;
+use lifeboat_master::data_volume::identity::read_placed_cluster;
 use lifeboat_master::data_volume::journal::read_journal;
 use lifeboat_master::host::guard_directory::{GuardDirectory, GuardOverrule};
 use lifeboat_master::waits::LOOK_AGAIN;
@@ -31,6 +30,7 @@ use crate::host_restores::launch::is_running;
 use crate::host_restores::local_status::newest_first;
 use crate::host_restores::restore_host::RestoreHost;
 use crate::host_restores::under_way::refuse_while_something_waits;
+use crate::peer_url::is_among;
 
 #[derive(Clone, Debug)]
 pub struct GuardEvidence {
@@ -59,14 +59,13 @@ impl KnownStores {
         for path in here {
             self.0.entry(path).or_default();
         }
-        let keyring = Keyring::of_host(&site.node.state_dir).current().await;
-        let keys = HostRestoreKeys { lifeboat: site.lifeboat(), entered: None, signer: keyring.signer.clone() };
+        let keys = HostRestoreKeys::of(site, None).await;
         let silent_at = Instant::now() + STORE_PATIENCE;
         let reading = self.0.iter_mut().map(async |(path, orders)| {
             loop {
                 let read = async {
                     let store = LocationFile::read(path)?.open(&StoreKeyArguments::none()).await?;
-                    let read = orders.read((&store, cluster), (&keyring.known, &keys), &site.name).await;
+                    let read = orders.read((&store, cluster), keys.trust(), &site.name).await;
                     read.map_err(|error| HostRestoreError::Failed(error.to_string()))
                 };
                 match timeout_at(silent_at, read).await {
@@ -122,7 +121,7 @@ pub async fn gather_evidence(
     let ReadOrders { orders, is_silent } = stores.read(site, cluster).await;
     // After the stores: meanwhile the restored data may have come into place, and a Commit been written because of
     // that.
-    let own_cluster = read_wal_head(&site.place.wal())?.map(|head| EtcdClusterId(head.cluster_id));
+    let own_cluster = read_placed_cluster(&site.place)?;
     let born = site.place.member().metadata().and_then(|meta| meta.created()).ok();
     let overruled = directory.overruled()?;
     let mut facts = Vec::new();
@@ -202,7 +201,7 @@ async fn ask_peers(site: &RestoreHost, directory: &GuardDirectory) -> Vec<EtcdCl
     let mut peers = directory.peers();
     if peers.is_empty() {
         let named = site.node.discovery().initial_cluster.iter().filter_map(|entry| entry.split_once('='));
-        peers = named.map(|(_, url)| url.to_owned()).filter(|url| !site.place.own.peer_urls.contains(url)).collect();
+        peers = named.map(|(_, url)| url.to_owned()).filter(|url| !is_among(url, &site.place.own.peer_urls)).collect();
     }
     let answers = join_all(peers.iter().map(|url| fetch_peer_cluster(url, site.node.tls()))).await;
     answers

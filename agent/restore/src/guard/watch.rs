@@ -7,6 +7,7 @@ use lifeboat_crds::order::Order;
 use lifeboat_master::control_plane::services::PATIENCE;
 use lifeboat_master::host::guard_directory::{GuardDirectory, GuardHold, GuardRequest, GuardRequester};
 use lifeboat_master::node::NodeArguments;
+use lifeboat_process::logging::LastLogged;
 use lifeboat_protocol::guard::{GuardVerdict, HoldReason};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -48,14 +49,19 @@ pub struct GuardWatch {
     stores: KnownStores,
     /// The agent's last sign of life, and when this process saw it change.
     beat: (Option<String>, Instant),
-    /// The last words of trouble, so that each is logged once.
-    trouble: String,
+    trouble: LastLogged,
 }
 
 impl GuardWatch {
     pub fn new(given: NodeArguments) -> Self {
         let directory = GuardDirectory::below(&given.state_dir);
-        Self { given, directory, stores: KnownStores::default(), beat: (None, Instant::now()), trouble: String::new() }
+        Self {
+            given,
+            directory,
+            stores: KnownStores::default(),
+            beat: (None, Instant::now()),
+            trouble: LastLogged::default(),
+        }
     }
 
     pub async fn run(mut self, stop: &CancellationToken) -> GuardState {
@@ -72,7 +78,10 @@ impl GuardWatch {
                 Ok(GuardState::Held | GuardState::Theirs) => SOON,
                 Ok(GuardState::Free | GuardState::Nothing) => EVERY,
                 Err(error) => {
-                    self.complain(&error.to_string());
+                    if self.trouble.is_news(error) {
+                        tracing::warn!(%error, "the guard cannot tell whether this master's etcd data is current; it \
+                                                changes nothing");
+                    }
                     EVERY
                 }
             };
@@ -81,16 +90,6 @@ impl GuardWatch {
                 () = tokio::time::sleep(pause) => {}
             }
             look = self.look().await;
-        }
-    }
-
-    fn complain(&mut self, words: &str) {
-        if self.trouble != words {
-            tracing::warn!(
-                error = words,
-                "the guard cannot tell whether this master's etcd data is current; it changes nothing"
-            );
-            words.clone_into(&mut self.trouble);
         }
     }
 
@@ -118,7 +117,7 @@ impl GuardWatch {
         if find_active_operation(&site)?.is_some() {
             return Ok(GuardState::Theirs);
         }
-        self.trouble.clear();
+        self.trouble = LastLogged::default();
         match found.guard {
             GuardVerdict::Hold(reason) => self.hold(site, held, &found, reason).await,
             GuardVerdict::Start => match held {

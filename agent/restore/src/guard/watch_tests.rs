@@ -4,16 +4,17 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use lifeboat_crds::NodeName;
+use lifeboat_crds::mac::RestoreKey;
 use lifeboat_crds::mark::{Reason, RestoreVerdict};
 use lifeboat_crds::signing::SigningKey;
 use lifeboat_executor::{CoordinationStore, OrderDraft, start_restore};
-use lifeboat_master::host::keys::KeyDirectory;
+use lifeboat_master::host::keys::{HostKeys, KeyDirectory};
 use lifeboat_storage::{DirectoryStore, ObjectStore};
 use zeroize::Zeroizing;
 
 use super::*;
 use crate::cluster::fixture::{MasterWithOrder, seal};
-use crate::cluster::keys::{HostRestoreKeys, new_restore_key};
+use crate::cluster::keys::HostRestoreKeys;
 use crate::cluster::locations::cache_location;
 use crate::cluster::plan;
 use crate::host_restores::restore_host::tests::{given, host};
@@ -75,14 +76,16 @@ impl GuardedMaster {
         order.time = jiff::Timestamp::now();
         order.request.approval_code = order.approval_terms().code().unwrap();
         let home = self.root.path().join("m0/lifeboat");
-        let keys = HostRestoreKeys { lifeboat: home.clone(), entered: None, signer: Some(author()) };
         let mut known = lifeboat_crds::signing::KnownKeys::default();
         known.insert(author().public());
-        let draft = OrderDraft { key: new_restore_key(Some(&author()), &order), order };
-        let started = start_restore(&home, &self.store, &draft, signer, (&known, &keys)).await.unwrap();
+        let installation = HostKeys { signer: Some(author()), known };
+        let keys = HostRestoreKeys { lifeboat: home.clone(), entered: None, installation };
+        // With the installation's key of it, so that an unsigned one lacks nothing but the signature.
+        let draft = OrderDraft { key: RestoreKey::of_installation(&author(), &order.restore_id, &order.token), order };
+        let started = start_restore(&home, &self.store, &draft, signer, keys.trust()).await.unwrap();
         let code = crate::cluster::code::JoinCode { key: started.key, digest: started.digest };
         let keys = HostRestoreKeys { entered: Some(code), ..keys };
-        let MasterWithOrder { name, sealed, .. } = seal("m0", (&self.store, "uid"), (&known, &keys)).await;
+        let MasterWithOrder { name, sealed, .. } = seal("m0", (&self.store, "uid"), &keys).await;
         CoordinationStore::of(Arc::clone(&self.store), &sealed, &name)
     }
 }

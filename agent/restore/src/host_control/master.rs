@@ -9,8 +9,7 @@ use lifeboat_crds::journal::ExchangedInodes;
 use lifeboat_crds::mark::ServedFacts;
 use lifeboat_crds::order::Order;
 use lifeboat_etcd::client::MemberClient;
-use lifeboat_etcd::quota::ReclaimedSpace;
-use lifeboat_etcd::quota::is_near_quota;
+use lifeboat_etcd::quota::{ReclaimedSpace, is_near_quota};
 use lifeboat_executor::HostControl;
 use lifeboat_master::data_volume::directories::check_exchangeable;
 use lifeboat_master::host::crash_point::crash_point;
@@ -18,6 +17,7 @@ use lifeboat_master::host::crashsafe;
 use lifeboat_master::runtime::error::{EffectResult, HostControlError, permanent_error, transient_error};
 use lifeboat_master::runtime::start_turn::is_listening;
 use lifeboat_master::runtime::{ControlPlaneRuntime, ControlPlaneState, KUBELET_RESTARTED};
+use lifeboat_process::logging::LastLogged;
 use lifeboat_protocol::next_step::{DataSide, EtcdClients};
 use lifeboat_protocol::observed::{EtcdState, HostState};
 use lifeboat_protocol::{Effect, JournalSummary, ProtocolPhase};
@@ -71,8 +71,8 @@ pub struct MasterHostControl {
     told: Option<(u32, ServedFacts, bool)>,
     /// The same while it is being asked.
     hearing: Option<(u32, ServedFactsTask)>,
-    /// Why it says nothing, as logged last.
-    silence: String,
+    /// Why it says nothing.
+    silence: LastLogged,
     /// Whether it was seen to run since it was started: then whoever starts it again has found that it ended.
     has_run: bool,
     /// How often it ended by itself since it last said something.
@@ -104,7 +104,7 @@ impl MasterHostControl {
             safety,
             told: None,
             hearing: None,
-            silence: String::new(),
+            silence: LastLogged::default(),
             has_run: false,
             falls: 0,
         })
@@ -122,19 +122,13 @@ impl MasterHostControl {
     /// what is tidy stays so while nobody writes. Asked again it would not answer once the masters that are ahead have
     /// ended theirs, which takes the quorum.
     async fn served(&mut self, id: u32, before: Option<ServedFacts>) -> Option<(ServedFacts, bool)> {
-        match self.ask(id, before).await {
-            Ok(answer) => {
-                self.falls = 0;
-                Some(answer)
-            }
-            Err(words) => {
-                if self.silence != words {
-                    tracing::info!("the restored etcd: {words}");
-                    self.silence = words;
-                }
-                None
-            }
+        let answer = self.ask(id, before).await;
+        match &answer {
+            Ok(_) => self.falls = 0,
+            Err(words) if self.silence.is_news(words) => tracing::info!("the restored etcd: {words}"),
+            Err(_) => {}
         }
+        answer.ok()
     }
 
     async fn ask(&mut self, id: u32, before: Option<ServedFacts>) -> Result<(ServedFacts, bool), String> {

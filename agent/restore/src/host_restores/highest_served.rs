@@ -10,7 +10,7 @@ use lifeboat_master::data_volume::layout::EtcdDirectories;
 use lifeboat_master::host::highest_revision::HighestRevision;
 
 use crate::file::journal::{find_file_restores, was_restored};
-use crate::file::outcome::{FileRestorePhase, FileRestoreResult};
+use crate::file::outcome::FileRestoreResult;
 use crate::file::perform::read_order;
 
 /// By what the agent wrote down here, where earlier restores had etcd go on from, what `backups` note, and what was
@@ -21,10 +21,9 @@ pub fn highest_served<'m>(
     heard: impl IntoIterator<Item = i64>,
 ) -> Result<i64, DataVolumeError> {
     // A failed one served nothing here; counted, it would have the next try replace the order that others have by now.
-    let result = FileRestoreResult::read(&place.result()).ok().flatten();
     let mut known = vec![
         HighestRevision::load(state_dir).ok().and_then(|highest| highest.get()),
-        result.filter(|result| result.state == FileRestorePhase::Restored).and_then(|result| result.revision),
+        FileRestoreResult::last_done(place).and_then(|result| result.revision),
     ];
     for (_, directory) in find_restores(&place.own_directory())? {
         known.push(directory.read_order_alone().ok().map(|order| order.bump_to));
@@ -40,6 +39,7 @@ pub fn highest_served<'m>(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::file::outcome::FileRestorePhase;
 
     #[test]
     fn a_restore_from_a_file_counts_where_no_agent_ever_ran() {

@@ -4,6 +4,7 @@
 use std::time::{Duration, SystemTime};
 
 use jiff::Timestamp;
+use lifeboat_crds::status_message;
 use lifeboat_etcd::client::MemberClient;
 use lifeboat_etcd::status::fetch_member;
 use lifeboat_master::data_volume::command_result::{CommandOutcome, CommandResult, REINITIALIZE};
@@ -21,8 +22,6 @@ use crate::host_restores::HostRestoreError;
 const READABLE: u32 = 0o644;
 /// Who asks again within this time, the member voting, has only not heard that it is done.
 const LATELY: Duration = Duration::from_mins(15);
-/// More of another pod's answer is not shown.
-const LONGEST_ANSWER: usize = 4_096;
 
 /// Gives etcd's pod the command; whether there was none yet. `endpoints` are client URLs of other members, for a
 /// supervisor that has lost all it knew. The answer to an earlier command goes: whatever is found from now on is the
@@ -36,7 +35,7 @@ pub fn write_command(place: &EtcdDirectories, endpoints: &[String]) -> Result<bo
         return Ok(false);
     }
     forget_answer(place)?;
-    Ok(crashsafe::create_new(&place.command(), b"reinitialize\n", READABLE)?)
+    Ok(crashsafe::create_new(&place.command(), format!("{REINITIALIZE}\n").as_bytes(), READABLE)?)
 }
 
 pub fn is_given(place: &EtcdDirectories) -> bool {
@@ -62,7 +61,7 @@ fn hear(answer: &[u8], begun: Timestamp) -> Option<CommandResult> {
     if let Ok(result) = serde_json::from_slice::<CommandResult>(answer) {
         return result.completion_time.is_some().then_some(result);
     }
-    let words: String = String::from_utf8_lossy(answer).trim().chars().take(LONGEST_ANSWER).collect();
+    let words = status_message(String::from_utf8_lossy(answer).trim());
     // One that is being written.
     let is_said = !words.is_empty();
     is_said.then(|| CommandResult::new(REINITIALIZE, CommandOutcome::Answered, words, begun, Timestamp::now()))

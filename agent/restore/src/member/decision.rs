@@ -3,6 +3,8 @@
 use lifeboat_etcd::status::{EtcdAlarm, EtcdClusterId, EtcdMemberId, Member};
 use lifeboat_protocol::member::{PeerHealth, QuorumRefusal, has_quorum, may_leave};
 
+use crate::peer_url::is_among;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerHealthReport {
     pub id: EtcdMemberId,
@@ -24,9 +26,12 @@ pub struct ClusterReport {
     pub is_heard: bool,
 }
 
-pub fn own_entry<'c>(members: &'c [Member], peer_urls: &[String]) -> Option<&'c Member> {
-    let is_own = |url: &String| peer_urls.iter().any(|own| own.trim_end_matches('/') == url.trim_end_matches('/'));
-    members.iter().find(|member| member.peer_urls.iter().any(is_own))
+pub fn is_own(member: &Member, own_urls: &[String]) -> bool {
+    member.peer_urls.iter().any(|url| is_among(url, own_urls))
+}
+
+pub fn own_entry<'c>(members: &'c [Member], own_urls: &[String]) -> Option<&'c Member> {
+    members.iter().find(|member| is_own(member, own_urls))
 }
 
 /// Whether this member may leave the cluster and come back: every other one is there.
@@ -242,5 +247,8 @@ pub mod tests {
         let expected = "m1=https://10.0.0.1:2380,me=https://10.0.0.2:2380";
         assert_eq!(initial_cluster(&members, EtcdMemberId(2), "me"), expected);
         assert_eq!(own_entry(&members, &["https://10.0.0.2:2380/".into()]).unwrap().id, EtcdMemberId(2));
+        // Not found, it would be taken for removed, and added a second time.
+        let listed = [Member { peer_urls: vec!["https://[fd00::2]:2380".into()], ..member(2, "m2", false) }];
+        assert!(own_entry(&listed, &["https://[FD00:0:0::2]:2380".into()]).is_some());
     }
 }

@@ -1,19 +1,12 @@
-//! The other members: what they see, the lock among them, and the changes of membership. Network, by way of `quorum`.
+//! What the other members see, as the decider takes it. Pure.
 
-use std::time::{Duration, Instant};
-
-use etcd_client::MemberAddOptions;
-use lifeboat_etcd::client::{EtcdEndpoint, MemberClient};
-use lifeboat_etcd::status::{EtcdMemberId, Member, fetch_member};
+use lifeboat_etcd::status::{EtcdMemberId, Member};
 use lifeboat_master::data_volume::layout::MemberAddress;
-use lifeboat_master::waits::LOOK_AGAIN;
-use lifeboat_protocol::member::{MemberLock, ObservedPeers, OwnMembership, PeerHealth};
+use lifeboat_protocol::member::{ObservedPeers, OwnMembership, PeerHealth};
 
-use crate::member::decision::{ClusterReport, check_alarms, check_leaving, check_quorum, others_of, own_entry};
-use crate::member::quorum::{self, QuorumClient, RejoinLock, RejoinNonce};
-
-/// A third of the lock's lease.
-const RENEW_EVERY: Duration = Duration::from_secs(40);
+use super::decision::{
+    ClusterReport, check_alarms, check_leaving, check_quorum, initial_cluster, others_of, own_entry,
+};
 
 #[derive(Clone, Debug, Default)]
 pub struct MembershipReport {
@@ -26,7 +19,13 @@ pub struct MembershipReport {
 }
 
 impl MembershipReport {
-    fn of(cluster: ClusterReport, began_in: &str, own: &MemberAddress, leads: bool, is_leaving: bool) -> Self {
+    /// Where none of them answers.
+    pub fn silent(complaint: String) -> Self {
+        Self { complaint: Some(complaint), ..Self::default() }
+    }
+
+    /// `is_leaving` once this member may have been removed.
+    pub fn of(cluster: ClusterReport, began_in: &str, own: &MemberAddress, leads: bool, is_leaving: bool) -> Self {
         let entry = own_entry(&cluster.members, &own.peer_urls);
         let own_id = entry.map(|member| member.id);
         let others = others_of(&cluster, own_id);
@@ -68,105 +67,7 @@ impl MembershipReport {
 
     pub fn initial_cluster(&self, name: &str) -> Option<String> {
         let (id, _) = self.entry()?;
-        Some(crate::member::decision::initial_cluster(&self.members, id, name))
-    }
-}
-
-pub struct MembershipClient {
-    quorum: QuorumClient,
-    own: MemberAddress,
-    nonce: RejoinNonce,
-    /// When the lock was taken or renewed last; nothing while it is not ours.
-    renewed: Option<Instant>,
-    /// Who else was found to hold it, and when.
-    refused: Option<(Instant, String)>,
-}
-
-impl MembershipClient {
-    /// No lock is held yet. One that an executor held which was killed is taken over: it has this member's name.
-    pub fn new(endpoint: &EtcdEndpoint, endpoints: Vec<String>, own: &MemberAddress) -> Self {
-        let nonce = RejoinNonce::new(&own.name, rand::random());
-        Self { quorum: QuorumClient::new(endpoint, endpoints), own: own.clone(), nonce, renewed: None, refused: None }
-    }
-
-    /// A client of one of them with a quorum behind it.
-    pub async fn any(&self) -> Result<MemberClient, String> {
-        self.quorum.any(&self.own.peer_urls).await
-    }
-
-    /// Asks what they see. `is_leaving` once this member may have been removed; until then an election among them must
-    /// not make it give up.
-    pub async fn look(&self, began_in: &str, leads: bool, is_leaving: bool) -> MembershipReport {
-        let urls = &self.own.peer_urls;
-        let seen = if is_leaving { self.quorum.observe(urls).await } else { self.quorum.observe_settled(urls).await };
-        match seen {
-            Ok(cluster) => MembershipReport::of(cluster, began_in, &self.own, leads, is_leaving),
-            Err(words) => MembershipReport { complaint: Some(words), ..MembershipReport::default() },
-        }
-    }
-
-    /// The lock as it stands, renewed where it is ours and due, and asked for again where somebody else had it.
-    pub async fn lock(&mut self) -> MemberLock {
-        match (self.renewed, &self.refused) {
-            (Some(at), _) if at.elapsed() < RENEW_EVERY => MemberLock::Mine,
-            (None, Some((at, _))) if at.elapsed() < LOOK_AGAIN => MemberLock::Other,
-            (None, None) => MemberLock::Free,
-            // Due, or asked for before.
-            (Some(_), _) | (None, Some(_)) => self.take_lock().await.unwrap_or(MemberLock::Free),
-        }
-    }
-
-    pub fn holder(&self) -> &str {
-        self.refused.as_ref().map_or("another member", |(_, holder)| holder)
-    }
-
-    pub async fn take_lock(&mut self) -> Result<MemberLock, String> {
-        (self.renewed, self.refused) = (None, None);
-        let client = self.any().await?;
-        match self.quorum.lock(&client, &self.nonce).await.map_err(|error| error.to_string())? {
-            RejoinLock::Ours => {
-                (self.renewed, self.refused) = (Some(Instant::now()), None);
-                Ok(MemberLock::Mine)
-            }
-            RejoinLock::Theirs(holder) => {
-                self.refused = Some((Instant::now(), holder));
-                Ok(MemberLock::Other)
-            }
-        }
-    }
-
-    pub async fn drop_lock(&mut self) {
-        if self.renewed.take().is_some()
-            && let Ok(client) = self.any().await
-        {
-            self.quorum.unlock(&client, &self.nonce).await;
-        }
-    }
-
-    pub async fn remove(&self, id: EtcdMemberId) -> Result<(), String> {
-        let client = self.any().await?;
-        client.bounded(client.inner().member_remove(id.0)).await.map(drop).map_err(|error| error.to_string())
-    }
-
-    pub async fn add(&self) -> Result<(), String> {
-        let client = self.any().await?;
-        let urls: Vec<String> = self.own.peer_urls.iter().map(|url| url.trim_end_matches('/').to_owned()).collect();
-        let options = MemberAddOptions::new().with_is_learner();
-        let added = client.bounded(client.inner().member_add(urls, Some(options))).await;
-        added.map(drop).map_err(|error| error.to_string())
-    }
-
-    /// Refused until it has caught up.
-    pub async fn promote(&self, id: EtcdMemberId) -> Result<(), String> {
-        let client = self.any().await?;
-        client.bounded(client.inner().member_promote(id.0)).await.map(drop).map_err(|error| error.words())
-    }
-
-    /// Whether this node's member holds what another one holds; nothing while they cannot be compared.
-    pub async fn is_equal(&self, own: &MemberClient) -> Option<bool> {
-        let here = fetch_member(own).await.ok().filter(|status| !status.is_learner)?;
-        let other = self.any().await.ok()?;
-        quorum::is_equal(own, &here, &other).await.ok()?
+        Some(initial_cluster(&self.members, id, name))
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use lifeboat_crds::journal::MemberRecord;
 use lifeboat_crds::mark::Outcome;
 use lifeboat_crds::restore::MemberEnd;
-use lifeboat_etcd::client::{EtcdEndpoint, MemberClient};
+use lifeboat_etcd::client::EtcdEndpoint;
 use lifeboat_etcd::status::fetch_member;
 use lifeboat_master::data_volume::command_result::{CommandOutcome, REINITIALIZE, answer_command};
 use lifeboat_master::data_volume::journal::JournalFile;
@@ -25,8 +25,9 @@ use lifeboat_protocol::next_step::{DataSide, EtcdClients};
 use lifeboat_protocol::observed::EtcdState;
 use tokio_util::sync::CancellationToken;
 
-use super::membership::{MembershipClient, MembershipReport};
-use super::quorum::transfer_leadership;
+use super::lock::RejoinLock;
+use super::membership::MembershipReport;
+use super::quorum::QuorumClient;
 use super::safety_snapshot::take_snapshot;
 use crate::data_trees::DataTrees;
 use crate::host_restores::HostRestoreError;
@@ -42,8 +43,8 @@ pub struct MemberRun<'r> {
     asked: MemberRunRequest,
     trees: DataTrees,
     runtime: &'r mut dyn ControlPlaneRuntime,
-    own: EtcdEndpoint,
-    others: MembershipClient,
+    quorum: QuorumClient,
+    lock: RejoinLock,
     journal: JournalFile<MemberRecord>,
     stopped: Option<Instant>,
     /// When etcd was started as the new member, or this executor began.
@@ -79,10 +80,10 @@ impl<'r> MemberRun<'r> {
         Ok(Self {
             journal: JournalFile::open(directory.root())?,
             trees: DataTrees::new(place.clone(), directory.staging_area(place)),
-            others: MembershipClient::new(own, asked.endpoints.clone(), &place.own),
+            quorum: QuorumClient::new(own, &place.own.peer_urls, &asked.endpoints),
+            lock: RejoinLock::new(&place.own.name),
             progress: ProgressWriter::new(directory.root()),
             directory: directory.clone(),
-            own: own.clone(),
             runtime,
             asked,
             stopped: None,
@@ -134,10 +135,6 @@ impl<'r> MemberRun<'r> {
         &self.trees.place().own.name
     }
 
-    async fn own_client(&self) -> Option<MemberClient> {
-        MemberClient::connect(&self.own).await.ok()
-    }
-
     fn record(&mut self, record: MemberRecord) -> Result<(), HostRestoreError> {
         self.journal.append(record)?;
         tracing::info!(?record, "recorded");
@@ -174,8 +171,12 @@ impl<'r> MemberRun<'r> {
         let etcd = if is_stopped { EtcdProcessState::Stopped } else { EtcdProcessState::Runs };
         self.stopped = is_stopped.then(|| self.stopped.unwrap_or_else(Instant::now));
         let leads = begun.is_some() && !removing && !is_stopped && !self.handed_on && self.leads().await;
-        let peers = self.others.look(&self.asked.cluster_id, leads, removing).await;
-        let lock = if peers.complaint.is_none() { self.others.lock().await } else { MemberLock::Free };
+        // Until the member may have been removed, an election among the others must not make it give up.
+        let seen = if removing { self.quorum.observe().await } else { self.quorum.observe_settled().await };
+        let peers = seen.map_or_else(MembershipReport::silent, |cluster| {
+            MembershipReport::of(cluster, &self.asked.cluster_id, &self.trees.place().own, leads, removing)
+        });
+        let lock = if peers.complaint.is_none() { self.lock.look(&self.quorum).await } else { MemberLock::Free };
         let placed = self.trees.placed_member().map_err(transient_error)?;
         let area = self.trees.directory();
         let host = MemberHostState {
@@ -204,7 +205,7 @@ impl<'r> MemberRun<'r> {
     }
 
     async fn leads(&self) -> bool {
-        let Some(client) = self.own_client().await else { return false };
+        let Some(client) = self.quorum.own_client().await else { return false };
         let status = fetch_member(&client).await;
         status.is_ok_and(|status| status.is_leader() && status.cluster_id.to_string() == self.asked.cluster_id)
     }
@@ -215,7 +216,7 @@ impl<'r> MemberRun<'r> {
         if placed != MemberDirectoryState::Of(started?) || is_learner || rejoined {
             return None;
         }
-        self.others.is_equal(&self.own_client().await?).await
+        self.quorum.is_equal().await
     }
 
     fn called_off(&self, lock: MemberLock) -> Result<Option<String>, HostControlError> {
@@ -234,7 +235,7 @@ impl<'r> MemberRun<'r> {
         if self.asked.by_command && lock == MemberLock::Other {
             return Ok(Some(format!(
                 "{} is being re-initialised now: one member at a time; try again when that is done",
-                self.others.holder()
+                self.lock.holder()
             )));
         }
         let last = self.progress.last();
@@ -245,18 +246,16 @@ impl<'r> MemberRun<'r> {
 
     async fn carry(&mut self, effect: MemberEffect, peers: &MembershipReport) -> EffectResult {
         match effect {
-            MemberEffect::TakeLock => _ = self.others.take_lock().await.map_err(transient_error)?,
-            MemberEffect::DropLock => self.others.drop_lock().await,
+            MemberEffect::TakeLock => _ = self.lock.take(&self.quorum).await.map_err(transient_error)?,
+            MemberEffect::DropLock => self.lock.release(&self.quorum).await,
             MemberEffect::TakeSnapshot => {
-                let client = self.others.any().await.map_err(transient_error)?;
+                let client = self.quorum.any().await.map_err(transient_error)?;
                 let taken = take_snapshot(self.trees.place(), self.trees.directory(), &client, peers.db_size).await;
                 taken.map_err(transient_error)?;
             }
             MemberEffect::MoveLeader => {
                 self.handed_on = true;
-                if let Some(own) = self.own_client().await {
-                    transfer_leadership(&own).await;
-                }
+                self.quorum.transfer_leadership().await;
             }
             MemberEffect::Stop => {
                 if !self.runtime.look()?.manifests_saved {
@@ -267,8 +266,8 @@ impl<'r> MemberRun<'r> {
                 self.runtime.stop_etcd().await?;
             }
             MemberEffect::StartOld => self.runtime.start_all(DataSide::Old).await?,
-            MemberEffect::Remove(id) => self.others.remove(id).await.map_err(transient_error)?,
-            MemberEffect::AddLearner => self.others.add().await.map_err(transient_error)?,
+            MemberEffect::Remove(id) => self.quorum.remove(id).await.map_err(transient_error)?,
+            MemberEffect::AddLearner => self.quorum.add_learner().await.map_err(transient_error)?,
             MemberEffect::MoveAside => self.trees.move_aside().map_err(transient_error)?,
             MemberEffect::WriteManifest => {
                 let unknown = || transient_error("the list of etcd members is not known");
@@ -279,8 +278,7 @@ impl<'r> MemberRun<'r> {
                 self.joining = Instant::now();
                 self.runtime.start_alone(EtcdClients::Configured).await?;
             }
-            // Refused until it has caught up.
-            MemberEffect::Promote(id) => self.others.promote(id).await.map_err(transient_error)?,
+            MemberEffect::Promote(id) => self.quorum.promote(id).await.map_err(transient_error)?,
         }
         Ok(())
     }
@@ -324,11 +322,7 @@ impl<'r> MemberRun<'r> {
 
     fn end(&mut self, rejoined: bool, message: &str) -> MemberEnd {
         self.tell(message);
-        MemberEnd {
-            restore_id: self.directory.id().to_string(),
-            rejoined,
-            message: message.chars().take(4_096).collect(),
-        }
+        self.directory.ending(rejoined, message)
     }
 
     fn away(&self) -> Option<Duration> {

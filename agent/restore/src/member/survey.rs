@@ -48,7 +48,7 @@ pub async fn survey_member(node: &LocalMaster, place: &EtcdDirectories, known: V
         Err(error) => Err(error.to_string()),
     };
     let cluster = match &node.view.endpoint {
-        Some(endpoint) => QuorumClient::new(endpoint, endpoints.clone()).observe_settled(urls).await,
+        Some(endpoint) => QuorumClient::new(endpoint, urls, &endpoints).observe_settled().await,
         None => Err(node.discovery().problems.join("; ")),
     };
     let size = cluster.as_ref().ok().map(|cluster| cluster.db_size);

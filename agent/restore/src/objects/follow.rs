@@ -20,6 +20,7 @@ use lifeboat_crds::{API_VERSION, ConditionType, EtcdBackupLocation, EtcdRestore,
 use lifeboat_executor::SealOutcome;
 use lifeboat_master::host::guard_directory::GuardDirectory;
 use lifeboat_process::api_error::describe_watch_error;
+use lifeboat_process::logging::LastLogged;
 use lifeboat_process::watch_backoff::watch_backoff;
 use lifeboat_protocol::start::SealRefusal;
 use serde_json::json;
@@ -28,6 +29,7 @@ use tokio::time::Instant;
 
 use super::reports::progress_of;
 use super::{PlannedRequest, RestoreAgent, RestoreTaskError};
+use crate::cluster::keys::HostRestoreKeys;
 use crate::cluster::locations::cached_locations;
 use crate::cluster::request::keep_request;
 use crate::cluster::sealing::look_for_order;
@@ -64,8 +66,8 @@ pub struct RestoreFollower {
     followed: BTreeSet<RestoreId>,
     /// When orders were last looked for that no object tells of.
     looked: Option<Instant>,
-    /// Why an order that no object tells of was not joined, as logged last.
-    refused: Option<String>,
+    /// Why an order that no object tells of was not joined.
+    refused: LastLogged,
     kept: Option<Instant>,
     is_guarded: bool,
     /// When they were last tried from the host, and which generations of them.
@@ -73,8 +75,7 @@ pub struct RestoreFollower {
     /// A try that goes on: a dead store takes its time, and nothing here waits for it.
     trying: Option<JoinHandle<()>>,
     is_away: bool,
-    /// The last words of trouble, so that each is logged once.
-    trouble: Option<String>,
+    trouble: LastLogged,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -138,13 +139,13 @@ impl RestoreFollower {
             said,
             followed: BTreeSet::new(),
             looked: None,
-            refused: None,
+            refused: LastLogged::default(),
             kept: None,
             is_guarded: false,
             tried: None,
             trying: None,
             is_away: false,
-            trouble: None,
+            trouble: LastLogged::default(),
         }
     }
 
@@ -204,20 +205,15 @@ impl RestoreFollower {
 
     /// Does what is to be done now; tells whether something goes on.
     async fn step(&mut self) -> bool {
-        match self.try_step().await {
-            Ok(goes_on) => {
-                self.trouble = None;
-                goes_on
+        let stepped = self.try_step().await;
+        match &stepped {
+            Ok(_) => self.trouble = LastLogged::default(),
+            Err(error) if self.trouble.is_news(error) => {
+                tracing::warn!(%error, "the agent could not check on restores; it will try again");
             }
-            Err(error) => {
-                let words = error.to_string();
-                if self.trouble.as_ref() != Some(&words) {
-                    tracing::warn!(error = words, "the agent could not check on restores; it will try again");
-                    self.trouble = Some(words);
-                }
-                true
-            }
+            Err(_) => {}
         }
+        stepped.unwrap_or(true)
     }
 
     async fn try_step(&mut self) -> Result<bool, RestoreTaskError> {
@@ -319,12 +315,9 @@ impl RestoreFollower {
             match self.restorer.join_from(site, &path).await {
                 Ok(found) => joined |= found,
                 Err(RestoreTaskError::Restoring(HostRestoreError::Refused(words))) => {
-                    if self.refused.as_ref() != Some(&words) {
-                        tracing::warn!(
-                            location = %path.display(),
-                            "a restore was started, but this master cannot join it: {words}"
-                        );
-                        self.refused = Some(words);
+                    if self.refused.is_news(&words) {
+                        let location = path.display();
+                        tracing::warn!(%location, "a restore was started, but this master cannot join it: {words}");
                     }
                 }
                 Err(error) => tracing::debug!(location = %path.display(), %error, "orders are looked for later"),
@@ -384,7 +377,8 @@ impl RestoreFollower {
     ) -> Result<(), RestoreTaskError> {
         let locations = self.restorer.locations(request).await?;
         let store = self.restorer.meet(&locations).await?;
-        match look_for_order(site, (&store, &self.restorer.cluster_uid), None).await? {
+        let keys = HostRestoreKeys::of(site, None).await;
+        match look_for_order(site, (&store, &self.restorer.cluster_uid), &keys).await? {
             SealOutcome::Sealed(found, _) | SealOutcome::Ignored(found, SealRefusal::Known) if found == *id => {
                 tracing::info!(restore = request.name(), restore_id = %id, "joined");
                 self.restorer.start_executor(site, request, &locations).await

@@ -67,7 +67,7 @@ impl RestoreAgent {
             let place = node.place().map_err(refused)?;
             let directory = MemberRunDirectory::of(&place.own_directory(), &id);
             check_approval(&directory, is_approved)?;
-            self.command(&node, &place, (&id, &directory), asker, cancel).await?;
+            self.command(&node, &place, &directory, asker, cancel).await?;
             directory
         } else {
             let site = self.site().await.map_err(refused)?;
@@ -99,7 +99,7 @@ impl RestoreAgent {
         &self,
         node: &LocalMaster,
         place: &EtcdDirectories,
-        (id, directory): (&RestoreId, &MemberRunDirectory),
+        directory: &MemberRunDirectory,
         asker: MemberRunAuthor<'_>,
         cancel: &CancellationToken,
     ) -> Result<(), RestoreTaskError> {
@@ -126,10 +126,8 @@ impl RestoreAgent {
             let Some(answer) = answer_to_command(place, asked.time) else {
                 // Lifeboat's supervisor leaves it there until it has answered.
                 if node.discovery().is_supervised && !is_given(place) && !place.command_result().exists() {
-                    let message =
-                        "the command file was removed before etcd's pod ran it: nothing was changed".to_owned();
-                    let end = MemberEnd { restore_id: id.to_string(), rejoined: false, message };
-                    directory.write_end(&end).map_err(refused)?;
+                    let words = "the command file was removed before etcd's pod ran it: nothing was changed";
+                    directory.write_end(&directory.ending(false, words)).map_err(refused)?;
                     continue;
                 }
                 rest(cancel).await?;
@@ -144,8 +142,7 @@ impl RestoreAgent {
             if cancel.is_cancelled() {
                 return Err(stopped());
             }
-            let message = answer.message.chars().take(4_096).collect();
-            directory.write_end(&MemberEnd { restore_id: id.to_string(), rejoined, message }).map_err(refused)?;
+            directory.write_end(&directory.ending(rejoined, &answer.message)).map_err(refused)?;
         }
         Ok(())
     }

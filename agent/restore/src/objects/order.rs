@@ -7,11 +7,10 @@ use lifeboat_crds::order::Order;
 use lifeboat_crds::restore::OrderReport;
 use lifeboat_crds::{EtcdMember, Reason, whole_seconds};
 use lifeboat_etcd::api_servers::count_api_servers;
-use lifeboat_executor::{OrderDraft, StartedRestore, start_restore};
 
 use super::{PlannedRequest, RestoreAgent, RestoreTaskError};
 use crate::cluster::begin::{ExecutorInputs, start_executor};
-use crate::cluster::keys::{HostRestoreKeys, new_restore_key};
+use crate::cluster::keys::HostRestoreKeys;
 use crate::cluster::order::{OrderInput, compose_order};
 use crate::cluster::sealing::{fetch_serving_status, placed_cluster, seal_here};
 use crate::host_restores::HostRestoreError;
@@ -59,19 +58,17 @@ impl RestoreAgent {
             now: whole_seconds(Timestamp::now()),
         };
         let order = compose_order(request, &facts)?;
-        let keys = self.keyring.current().await;
-        let Some(signer) = &keys.signer else {
+        let keys =
+            HostRestoreKeys { lifeboat: site.lifeboat(), entered: None, installation: self.keyring.current().await };
+        if keys.installation.signer.is_none() {
             return Err(RestoreTaskError::Because(
                 Reason::PlanRefused,
                 "this installation's key is not known here, so the order cannot be signed. Check that the operator \
                  runs: it creates the key (Secret lifeboat-installation)"
                     .to_owned(),
             ));
-        };
-        let own = HostRestoreKeys { lifeboat: site.lifeboat(), entered: None, signer: Some(signer.clone()) };
-        let draft = OrderDraft { key: new_restore_key(Some(signer), &order), order };
-        let started = start_restore(&site.lifeboat(), &store, &draft, Some(signer), (&keys.known, &own)).await;
-        let StartedRestore { restore_id, .. } = started.map_err(HostRestoreError::from)?;
+        }
+        let restore_id = keys.publish(&store, order.clone()).await.map_err(HostRestoreError::from)?.restore_id;
         tracing::info!(restore = request.name(), %restore_id, "ordered");
         // From here on it counts, and every master joins: what fails now is no reason to call it failed. The follower
         // beside this goes on.
@@ -91,7 +88,7 @@ impl RestoreAgent {
                 tracing::warn!(%error, "the order could not be saved on this master; the agent will try again")
             }
         }
-        Ok(report(&directory.read_order_alone().unwrap_or(draft.order)))
+        Ok(report(&directory.read_order_alone().unwrap_or(order)))
     }
 
     /// Starts the executor of what is sealed here, with everything that it needs; nothing where it is over.

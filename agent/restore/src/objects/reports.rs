@@ -7,7 +7,7 @@ use lifeboat_crds::mark::{Outcome, RestoreVerdict};
 use lifeboat_crds::member::LastRestore;
 use lifeboat_crds::order::Order;
 use lifeboat_crds::restore::NodeProgress;
-use lifeboat_crds::{NodeName, Time, whole_seconds};
+use lifeboat_crds::{NodeName, Time, status_message, whole_seconds};
 use lifeboat_executor::RestoreDirectory;
 use lifeboat_protocol::ProtocolPhase;
 
@@ -32,7 +32,7 @@ pub fn progress_at(
     NodeProgress {
         node_name: node.clone(),
         step: step.map(str::to_owned),
-        message: message.map(|words| words.chars().take(4_096).collect()),
+        message: message.as_deref().map(status_message),
         time: told.map(|told| Time(whole_seconds(told.time))),
     }
 }
@@ -119,7 +119,7 @@ fn told(
             Outcome::RolledBack => LastRestore::ROLLED_BACK,
         }
         .to_owned(),
-        message: message.chars().take(4_096).collect(),
+        message: status_message(&message),
         backup_id: Some(order.backup.backup_id.to_string()),
         revision: standing.revision,
         outage_seconds: standing.outage_seconds.and_then(|seconds| i64::try_from(seconds).ok()),

@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use lifeboat_crds::EtcdRestore;
 use lifeboat_crds::order::RestoreId;
-use lifeboat_executor::{OrderDraft, RestoreStartError, StartedRestore, find_restores, start_restore};
-use lifeboat_master::host::keys::HostKeys;
+use lifeboat_executor::{RestoreStartError, StartedRestore, find_restores};
 use lifeboat_protocol::start::StartRefusal;
-use lifeboat_restore::cluster::keys::{HostRestoreKeys, new_restore_key};
+use lifeboat_restore::cluster::keys::HostRestoreKeys;
 use lifeboat_restore::cluster::order::{OrderInput, PlannedRequest, compose_order};
 use lifeboat_restore::cluster::plan::NAMESPACE;
 use lifeboat_restore::host_restores::HostRestoreError;
@@ -18,22 +17,18 @@ const MOST_ATTEMPTS: i32 = 10_000;
 
 /// Writes the order that a restore makes; `again` makes the restore of another attempt.
 pub async fn publish_order(
-    site: &RestoreHost,
     store: &Arc<dyn ObjectStore>,
-    keyring: &HostKeys,
+    keys: &HostRestoreKeys,
     input: &OrderInput<'_>,
     mut restore: EtcdRestore,
     again: impl Fn(i32) -> EtcdRestore,
 ) -> Result<StartedRestore, HostRestoreError> {
-    let signer = keyring.signer.as_ref();
-    let keys = HostRestoreKeys { lifeboat: site.lifeboat(), entered: None, signer: signer.cloned() };
     loop {
         let planned = PlannedRequest::of(&restore)
             .ok_or_else(|| HostRestoreError::Failed("the plan names no backup".to_owned()))?;
         let order = compose_order(&planned, input).map_err(|refusal| HostRestoreError::Refused(refusal.to_string()))?;
-        let draft = OrderDraft { key: new_restore_key(signer, &order), order };
         let attempt = restore.spec.attempt;
-        match start_restore(&site.lifeboat(), store, &draft, signer, (&keyring.known, &keys)).await {
+        match keys.publish(store, order).await {
             // The same numbers were used on a master whose disk is gone, and perhaps the only key with it.
             // Or an order was written once and never begun.
             Err(RestoreStartError::Refused(

@@ -12,7 +12,6 @@ use lifeboat_etcd::status::MemberStatus;
 use lifeboat_executor::PublishedOrders;
 use lifeboat_master::host::fingerprint::read_fingerprints;
 use lifeboat_master::host::guard_directory::{GuardDirectory, GuardRequester};
-use lifeboat_master::host::keys::HostKeys;
 use lifeboat_master::host::space::read_space;
 use lifeboat_master::host::tools::{EtcdMinorVersion, find_restore_tool};
 use lifeboat_restore::cluster::keys::HostRestoreKeys;
@@ -41,7 +40,7 @@ impl StartSurvey {
         site: &RestoreHost,
         (store, backup): (&Arc<dyn ObjectStore>, &Manifest),
         newest: Option<&Manifest>,
-        keyring: &HostKeys,
+        keys: &HostRestoreKeys,
     ) -> Result<Self, HostRestoreError> {
         let live = fetch_serving_status(site).await;
         let placed_cluster = placed_cluster(site)?;
@@ -53,7 +52,7 @@ impl StartSurvey {
         // A guard that somebody installed by hand has its UID from a location, so maybe from the wrong one.
         let guard = GuardDirectory::below(&site.node.state_dir).wanted()?;
         let guarded_uid = guard.filter(|guard| guard.by != GuardRequester::Hand).map(|guard| guard.cluster);
-        let ordered = fetch_ordered_revisions(site, (store, &backup.cluster.uid), keyring).await?;
+        let ordered = fetch_ordered_revisions(site, (store, &backup.cluster.uid), keys).await?;
         let heard = ordered.into_iter().chain(live.as_ref().map(|live| live.revision));
         let highest = highest_served((&site.node.state_dir, &site.place), newest.into_iter().chain([backup]), heard)?;
         let facts = HostPlanFacts {
@@ -94,10 +93,9 @@ fn facts_of(site: &RestoreHost, live: Option<&MemberStatus>) -> MemberFacts {
 async fn fetch_ordered_revisions(
     site: &RestoreHost,
     place: (&Arc<dyn ObjectStore>, &str),
-    keyring: &HostKeys,
+    keys: &HostRestoreKeys,
 ) -> Result<Vec<i64>, HostRestoreError> {
-    let keys = HostRestoreKeys { lifeboat: site.lifeboat(), entered: None, signer: keyring.signer.clone() };
-    let ordered = PublishedOrders::default().read(place, (&keyring.known, &keys), &site.name).await;
+    let ordered = PublishedOrders::default().read(place, keys.trust(), &site.name).await;
     let ordered = ordered.map_err(|error| HostRestoreError::Failed(error.to_string()))?;
     // Not every order there can be proven by this host: one that says more than restores can come to is no order.
     Ok(ordered.into_iter().map(|found| found.order.bump_to).filter(|revision| *revision < LARGEST_REVISION).collect())

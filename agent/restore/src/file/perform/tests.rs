@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 
 use lifeboat_etcd::server::{LINES, RealEtcd, program};
+use lifeboat_etcd::status::EtcdClusterId;
 use lifeboat_master::data_volume::command_result::{CommandOutcome, CommandResult};
 use lifeboat_master::data_volume::directories::{inode_number, rename_durably};
 use lifeboat_master::data_volume::exclusive_access::lock_database;
@@ -119,7 +120,7 @@ async fn a_file_of_every_line_is_restored_once_and_never_again() {
             (FileRestorePhase::Restored, Some(order.bump_to), None)
         );
         assert!(old.is_none() && !bench.place.restore_db().exists() && !bench.place.order().exists());
-        assert_eq!(live_cluster(&bench.place).unwrap(), Some(order.cluster_id()), "{line}");
+        assert_eq!(read_placed_cluster(&bench.place).unwrap(), Some(order.cluster_id()), "{line}");
         assert!(matches!(bench.perform(), Ok(FileRestoreOutcome::Nothing)));
         // The same order again, say from a backup tool that put the files back: only tidied up.
         let before = inode_number(&bench.place.member()).unwrap();
@@ -139,7 +140,7 @@ async fn a_file_of_every_line_is_restored_once_and_never_again() {
         // The first once more, over data that is another's by now: its token was used.
         bench.put(&file, &order);
         assert!(matches!(bench.perform(), Err(FileRestoreError::DoneBefore)), "{line}");
-        assert_eq!(live_cluster(&bench.place).unwrap(), Some(second.cluster_id()));
+        assert_eq!(read_placed_cluster(&bench.place).unwrap(), Some(second.cluster_id()));
         // A restore that was taken back has overwritten what the last one said.
         std::fs::remove_file(bench.place.result()).unwrap();
         assert_eq!(highest_served((bench.dir.path(), &bench.place), [], []).unwrap(), order.bump_to);
@@ -252,7 +253,7 @@ async fn a_wal_of_its_own_is_exchanged_with_the_data_and_kept_beside_it() {
     bench.place.wal_dir = Some(wal.clone());
     bench.put(&file, &order);
     let FileRestoreOutcome::Restored { result, .. } = bench.perform().unwrap() else { panic!("not restored") };
-    assert_eq!(live_cluster(&bench.place).unwrap(), Some(order.cluster_id()));
+    assert_eq!(read_placed_cluster(&bench.place).unwrap(), Some(order.cluster_id()));
     let old = wal.with_file_name(result.old_wal.unwrap());
     assert_eq!(std::fs::read(old.join("0.wal")).unwrap(), b"old");
 }
@@ -434,7 +435,7 @@ fn a_restore_that_the_release_began_ends_after_each_of_its_steps() {
             let case = format!("{has_old} {has_wal} {steps}: {done:?}");
             let Ok(FileRestoreOutcome::Restored { result, old: _ }) = &done else { panic!("{case}") };
             assert_eq!(std::fs::read(place.database()).unwrap(), b"new", "{case}");
-            assert_eq!(live_cluster(place).unwrap(), Some(some_order().cluster_id()), "{case}");
+            assert_eq!(read_placed_cluster(place).unwrap(), Some(some_order().cluster_id()), "{case}");
             assert_eq!((result.old_data.is_some(), result.old_wal.is_some()), (has_old, has_old && has_wal), "{case}");
             assert!(trees.iter().all(|(_, staged, old)| !staged.exists() && old.exists() == has_old), "{case}");
             assert!(matches!(begun.perform(), Ok(FileRestoreOutcome::Nothing)), "{case}");

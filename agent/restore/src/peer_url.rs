@@ -21,8 +21,16 @@ pub fn parse_peer_url(text: &str) -> Result<String, String> {
 }
 
 /// Whether two are the same to etcd, however they are written.
-pub fn is_same_url(one: &str, other: &str) -> bool {
+fn is_same_url(one: &str, other: &str) -> bool {
     scheme_of(one).eq_ignore_ascii_case(scheme_of(other)) && is_same_host_and_port(one, other)
+}
+
+pub fn is_among(url: &str, urls: &[String]) -> bool {
+    urls.iter().any(|other| is_same_url(url, other))
+}
+
+pub fn are_same_urls(one: &[String], other: &[String]) -> bool {
+    one.iter().all(|url| is_among(url, other)) && other.iter().all(|url| is_among(url, one))
 }
 
 /// Whether two lead to the same host and port, by whatever scheme: peers that took up TLS are who they were.
