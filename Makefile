@@ -118,6 +118,7 @@ restore-matrix: tools $(if $(filter $(DIST),$(BIN_DIR)),dist) ## restores with s
 cases: tools $(if $(filter $(DIST),$(BIN_DIR)),dist) ## masters, files and settings as people have them, each put to the product on real components (e2e/tests/cases_*.rs)
 	@hack/stores.sh install
 	@hack/older-kubernetes.sh
+	@hack/released.sh
 	LIFEBOAT_BIN_DIR=$(abspath $(BIN_DIR)) hack/process-tier.sh $(patsubst e2e/tests/%.rs,%,$(wildcard e2e/tests/cases_*.rs))
 
 .PHONY: examples

@@ -46,6 +46,8 @@ pub enum BuildKind {
     Release,
     /// One that can be told to kill itself at a step.
     WithCrashPoints,
+    /// The last release, which can be told so too.
+    LastRelease,
 }
 
 impl BuildKind {
@@ -56,6 +58,7 @@ impl BuildKind {
             Self::Release => std::env::var_os("LIFEBOAT_BIN_DIR")
                 .map_or_else(|| target.join("x86_64-unknown-linux-gnu/release"), PathBuf::from),
             Self::WithCrashPoints => target.join("debug"),
+            Self::LastRelease => target.join("released/bin"),
         }
     }
 
@@ -64,6 +67,7 @@ impl BuildKind {
         let make = match self {
             Self::Release => "run `make dist`, or set LIFEBOAT_BIN_DIR",
             Self::WithCrashPoints => "run `cargo build --workspace`",
+            Self::LastRelease => "run hack/released.sh",
         };
         ensure!(path.exists(), "{} does not exist: {make}", path.display());
         Ok(path.canonicalize()?)
@@ -115,9 +119,7 @@ impl MasterCommandOutput {
 /// built.
 pub fn equip(bed: &Testbed, program: &Path) -> Result<()> {
     for node in bed.nodes() {
-        let bin = node.path("/opt/lifeboat/bin");
-        std::fs::create_dir_all(&bin)?;
-        std::os::unix::fs::symlink(program, bin.join("lifeboat"))?;
+        put_program(node, program)?;
         for line in EtcdLine::ALL.into_iter().filter(|line| bed.binaries().of_line(*line, "etcd").exists()) {
             let tools = node.path("/opt/lifeboat/tools").join(line.name());
             std::fs::create_dir_all(&tools)?;
@@ -131,6 +133,14 @@ pub fn equip(bed: &Testbed, program: &Path) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Makes a program `lifeboat` on a master, in one step; what runs goes on as what it was.
+pub fn put_program(node: &TestbedNode, program: &Path) -> Result<()> {
+    let new = node.path(LIFEBOAT).with_extension("new");
+    std::fs::create_dir_all(node.path("/opt/lifeboat/bin"))?;
+    std::os::unix::fs::symlink(program, &new)?;
+    Ok(std::fs::rename(new, node.path(LIFEBOAT))?)
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -166,9 +176,15 @@ impl TestMasters {
     /// As [`Self::start`], with etcd under the supervisor on every master.
     pub async fn supervised(name: &str, line: EtcdLine, build: BuildKind) -> Result<Self> {
         let masters = Self::start(name, line, build).await?;
-        for node in masters.nodes() {
-            masters.run(node, &["etcd-pod", "install"]).await?.done()?;
-            if build == BuildKind::WithCrashPoints {
+        masters.supervise(build).await?;
+        Ok(masters)
+    }
+
+    /// Puts etcd under the supervisor on every master.
+    pub async fn supervise(&self, build: BuildKind) -> Result<()> {
+        for node in self.nodes() {
+            self.run(node, &["etcd-pod", "install"]).await?.done()?;
+            if build != BuildKind::Release {
                 let manifest = node.path("/etc/kubernetes/manifests/etcd.yaml");
                 let text = std::fs::read_to_string(&manifest)?;
                 let env =
@@ -176,10 +192,9 @@ impl TestMasters {
                 ensure!(text.matches("\n    image: ").count() == 1, "{text}");
                 std::fs::write(&manifest, text.replace("\n    image: ", &env))?;
             }
-            masters.wait_supervised(node, build).await?;
+            self.wait_supervised(node, build).await?;
         }
-        masters.bed.etcd_healthy(SERVES).await?;
-        Ok(masters)
+        self.bed.etcd_healthy(SERVES).await
     }
 
     pub async fn wait_supervised(&self, node: &TestbedNode, build: BuildKind) -> Result<()> {
@@ -188,10 +203,7 @@ impl TestMasters {
             let line = std::fs::read_to_string(format!("/proc/{pid}/cmdline"))?;
             ensure!(line.starts_with(LIFEBOAT) && line.contains("etcd-pod"), "{line}");
             let environment = std::fs::read_to_string(format!("/proc/{pid}/environ"))?;
-            ensure!(
-                environment.contains(CRASH_FILE) == (build == BuildKind::WithCrashPoints),
-                "not yet as it is to be"
-            );
+            ensure!(environment.contains(CRASH_FILE) == (build != BuildKind::Release), "not yet as it is to be");
             self.told(node).await.map(Some)
         })
         .await

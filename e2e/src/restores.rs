@@ -144,6 +144,13 @@ impl<'m> HostRestores<'m> {
         waited.await.with_context(|| self.log(node, id))
     }
 
+    /// Waits until a master has verified what it restored, and must not act without the decision.
+    pub async fn wait_in_doubt(&self, node: &TestbedNode, id: &str) -> Result<()> {
+        let is_in_doubt =
+            |standing: &Value| standing["phase"].as_str().is_some_and(|phase| phase.starts_with("verified"));
+        self.wait_until(node, id, "a master in doubt", ENDS, is_in_doubt).await.map(drop)
+    }
+
     /// Waits until a restore has ended on these masters, alike; gives the outcome and the longest time without API,
     /// seconds.
     pub async fn wait_ended(&self, nodes: &[&TestbedNode], id: &str, limit: Duration) -> Result<(String, u64)> {

@@ -129,11 +129,7 @@ async fn a_backup_with_the_alarm_corrupt_comes_back_by_every_way_and_takes_write
     masters.bed.kubectl(&["-n", "default", "delete", "configmap", "after"]).await?;
     from_a_file(&masters, false).await.context("by hand")?;
     masters.bed.kubectl(&["-n", "default", "delete", "configmap", "after"]).await?;
-    for node in masters.nodes() {
-        masters.run(node, &["etcd-pod", "install"]).await?.done()?;
-        masters.wait_supervised(node, BuildKind::Release).await?;
-    }
-    masters.bed.etcd_healthy(SOON).await?;
+    masters.supervise(BuildKind::Release).await?;
     from_a_file(&masters, true).await.context("by the supervisor")
 }
 

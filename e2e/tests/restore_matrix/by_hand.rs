@@ -19,7 +19,7 @@ impl RestoreMatrix<'_> {
         let all = self.all();
         let ordered = self.order_killed(IN_DOUBT, &SHORTEST).await?;
         for node in &all[..2] {
-            self.wait_in_doubt(node, &ordered).await?;
+            self.restores.wait_in_doubt(node, &ordered.id).await?;
         }
         // One of those whose executors run dies with the journal in its hands.
         let surrendered = [owned(&["Recorded(Surrendered)"])];

@@ -1,8 +1,6 @@
 //! Restores that are called off on one master while the executor of another is dead, and kills on the way back.
 
 use anyhow::Result;
-use lifeboat_e2e::restores::{ENDS, OrderedRestore};
-use lifeboat_testbed::TestbedNode;
 
 use crate::killed::{moments, owned};
 use crate::writers::ClientWriters;
@@ -52,7 +50,7 @@ impl RestoreMatrix<'_> {
         let second = all[1];
         let ordered = self.order_killed(moment, &SHORTEST).await?;
         if moment == IN_DOUBT {
-            self.wait_in_doubt(second, &ordered).await?;
+            self.restores.wait_in_doubt(second, &ordered.id).await?;
         }
         for (node, list) in all.iter().zip(back) {
             self.restores.crash_at(node, list)?;
@@ -61,13 +59,5 @@ impl RestoreMatrix<'_> {
         let (outcome, outage) = self.end(&all, &ordered, &before).await?;
         self.note_kills("executor killed (SIGKILL) during a rollback", back, (outcome, "AllOld"), outage);
         Ok((outcome, outage))
-    }
-
-    /// Waits until a master has verified what it restored, and must not act without the decision.
-    pub async fn wait_in_doubt(&self, node: &TestbedNode, ordered: &OrderedRestore) -> Result<()> {
-        let is_in_doubt = |standing: &serde_json::Value| {
-            standing["phase"].as_str().is_some_and(|phase| phase.starts_with("verified"))
-        };
-        self.restores.wait_until(node, &ordered.id, "a master in doubt", ENDS, is_in_doubt).await.map(drop)
     }
 }
