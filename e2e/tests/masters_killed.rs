@@ -12,6 +12,9 @@ use lifeboat_testbed::{EtcdLine, TestbedNode};
 
 /// What etcd says once in each of its lives.
 const SERVES: &str = "published local member to cluster through raft";
+/// Within which an API server is ready again whose etcd was away for minutes: each of its clients waits up to 120 s and
+/// a fifth more before it dials again (grpc-go, backoff.DefaultConfig).
+const RECONNECTS: Duration = Duration::from_secs(180);
 const FILE: &str = "/var/lib/lifeboat/etcd.db";
 const ORDER: &str = "/var/lib/lifeboat/etcd.db.order";
 
@@ -184,7 +187,7 @@ async fn a_member_killed_at_every_step_of_its_way_comes_back(
         ensure!(masters.see_equal().await? == cluster, "another cluster was born");
         ensure!(masters.members().await?[&node.name] != old);
     }
-    masters.bed.api_ready(Duration::from_secs(60)).await?;
+    masters.bed.api_ready(RECONNECTS).await?;
     ensure!(masters.created().await? == ["before"]);
     Ok(())
 }
