@@ -401,15 +401,22 @@ async fn tutorial(admin: &mut Administrator) -> Result<()> {
     admin.enter(commands(TUTORIAL, "back up")).await?;
     let shown = admin.enter(line("kubectl get etcdb")).await?;
     ensure!(rows_with(&shown, &["VERIFIED"]) == 1 && rows_with(&shown, &["with-shop", "Content"]) == 1, "{shown}");
+    let id = admin.enter(line("kubectl get etcdb with-shop -o jsonpath={.status.backupId}")).await?;
     admin.enter(commands(TUTORIAL, "lose")).await?;
     let plan = admin.enter(commands(TUTORIAL, "plan")).await?;
     see(&plan, &["Changes:", "Resource:", "Deleted:", "Created:", "namespaces", "configmaps"])?;
     admin.enter(commands(TUTORIAL, "approve")).await?;
+    // It is complete by the first master's word; people type more slowly than the others tell.
+    admin
+        .cluster
+        .wait_for_while_restarting("etcdr", "shop-again", LIMIT, |r| r["status"]["nodesReady"] == "3/3")
+        .await?;
 
     let [shop, later, restores] = &commands(TUTORIAL, "check")[..] else { panic!("three commands") };
     see(&admin.enter(line(shop)).await?, &["orders"])?;
     let shown = admin.wait(admin.laptop(&line(later))?, 1).await? + &admin.enter(line(restores)).await?;
-    for sample in marked_text(TUTORIAL, "check").lines().filter(|line| !line.starts_with('$')) {
+    let samples = marked_text(TUTORIAL, "check").replace("20261124-020304-5c1e9a07", id.trim());
+    for sample in samples.lines().filter(|line| !line.starts_with('$')) {
         let cells: Vec<&str> = sample.split_whitespace().filter(|cell| *cell != "6s").collect();
         ensure!(rows_with(&shown, &cells) == 1, "{sample:?} is not in: {shown}");
     }
