@@ -1,19 +1,19 @@
-//! Fills etcd with objects about as large and as compressible as those of Kubernetes.
+//! Fills etcd with objects about as large and as compressible as those of Kubernetes, or with noise.
 
 use anyhow::{Context, Result};
-use etcd_client::{Certificate, Client, ConnectOptions, Identity, TlsOptions};
+use etcd_client::{Certificate, Client, ConnectOptions, Identity, TlsOptions, Txn, TxnOp};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 
 use crate::cluster::TestCluster;
 
-/// Writers at once while the database is filled.
-const WRITERS: u64 = 32;
+/// Values in one transaction. etcd allows 128; a request for each value would take minutes.
+const BATCH: u64 = 64;
 /// Bytes of a value: about an average Kubernetes object.
 const VALUE: usize = 4096;
 
 /// A value that compresses about as well as Kubernetes objects do: words from a small dictionary, and some noise.
-fn value(random: &mut SmallRng) -> Vec<u8> {
+fn object(random: &mut SmallRng) -> Vec<u8> {
     const WORDS: [&str; 12] = [
         "\"apiVersion\":\"v1\",",
         "\"metadata\":{",
@@ -38,6 +38,13 @@ fn value(random: &mut SmallRng) -> Vec<u8> {
     text
 }
 
+/// A value that does not compress.
+fn noise(random: &mut SmallRng) -> Vec<u8> {
+    let mut bytes = vec![0; VALUE];
+    random.fill(&mut bytes[..]);
+    bytes
+}
+
 /// A client of the first master's etcd.
 pub async fn connect(cluster: &TestCluster) -> Result<Client> {
     let node = &cluster.bed.nodes()[0];
@@ -51,23 +58,25 @@ pub async fn connect(cluster: &TestCluster) -> Result<Client> {
     Ok(Client::connect([format!("https://{}:2379", node.ip)], Some(ConnectOptions::new().with_tls(tls))).await?)
 }
 
-/// Writes about `mib` MiB below /registry/fill/.
+/// Writes about `mib` MiB of objects below /registry/fill/.
 pub async fn fill(cluster: &TestCluster, mib: u64) -> Result<()> {
-    let client = connect(cluster).await?;
-    let keys = mib * 1024 * 1024 / VALUE as u64;
-    let mut writers = tokio::task::JoinSet::new();
-    for writer in 0..WRITERS {
-        let mut kv = client.kv_client();
-        writers.spawn(async move {
-            let mut random = SmallRng::seed_from_u64(writer);
-            for index in (writer..keys).step_by(WRITERS as usize) {
-                kv.put(format!("/registry/fill/ns-{}/object-{index:08}", index % 97), value(&mut random), None).await?;
-            }
-            Ok::<_, etcd_client::Error>(())
-        });
-    }
-    while let Some(done) = writers.join_next().await {
-        done??;
+    fill_with(cluster, mib, object).await
+}
+
+/// As [`fill`], but the archive is as large as what was written.
+pub async fn fill_with_noise(cluster: &TestCluster, mib: u64) -> Result<()> {
+    fill_with(cluster, mib, noise).await
+}
+
+async fn fill_with(cluster: &TestCluster, mib: u64, value: fn(&mut SmallRng) -> Vec<u8>) -> Result<()> {
+    let mut client = connect(cluster).await?;
+    let mut random = SmallRng::seed_from_u64(0);
+    for batch in 0..mib * 1024 * 1024 / VALUE as u64 / BATCH {
+        let put = |index: u64| {
+            TxnOp::put(format!("/registry/fill/ns-{}/object-{index:08}", index % 97), value(&mut random), None)
+        };
+        let puts: Vec<TxnOp> = (batch * BATCH..(batch + 1) * BATCH).map(put).collect();
+        client.txn(Txn::new().and_then(puts)).await?;
     }
     Ok(())
 }

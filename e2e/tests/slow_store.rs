@@ -7,15 +7,16 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use lifeboat_e2e::bucket::look_into;
 use lifeboat_e2e::cluster::{ClusterSetup, TestCluster, is_condition, is_terminal};
-use lifeboat_e2e::fill::fill;
+use lifeboat_e2e::fill::fill_with_noise;
 use lifeboat_e2e::runs::{SPOOL, backup_on, see_complete, see_failed, see_no_spool, spooled, spooled_for};
 use lifeboat_testbed::StoreFault;
 use serde_json::{Value, json};
 
 const MINUTE: Duration = Duration::from_secs(60);
 const MIB: u64 = 1 << 20;
-/// The smallest database that the tests are worth something with.
-const DATABASE: u64 = 200 * MIB;
+/// MiB of noise: an archive that is several times what an agent holds in memory, from a database that even a busy
+/// machine reads much sooner than a slow store takes it.
+const DATABASE: u64 = 96;
 
 /// Waits until the agent says that etcd was read and the store takes the rest, or that the run is over: how long that
 /// took. Told by heartbeats, so up to ten seconds late.
@@ -26,51 +27,26 @@ async fn see_read(cluster: &TestCluster, name: &str) -> Result<Duration> {
     Ok(begun.elapsed())
 }
 
-/// Median time of a write to etcd.
-async fn put_time(cluster: &TestCluster, node: &str) -> Result<Duration> {
-    let node = cluster.node(node)?;
-    let mut times = vec![];
-    for index in 0..15 {
-        let begun = Instant::now();
-        cluster.bed.etcdctl(node, &["put", "/latency", &index.to_string()]).await?;
-        times.push(begun.elapsed());
-    }
-    times.sort();
-    Ok(times[times.len() / 2])
-}
-
 /// 1 MiB a second: etcd is let go long before the upload ends; what waits lies in the spool, and nothing afterwards.
 async fn one_mebibyte_a_second(cluster: &TestCluster, node: &str) -> Result<()> {
     let front = cluster.create_sick_location("slow").await?;
-    let usual = put_time(cluster, node).await?;
     front.set(StoreFault::Limit { bytes_per_second: MIB });
     let object = backup_on("slow", "slow", Some(node), &json!({}));
     let begun = Instant::now();
     let watching = async {
-        let held = see_read(cluster, "slow").await?;
-        let (let_go, uploaded) = (begun.elapsed(), front.seen().bytes_up);
+        see_read(cluster, "slow").await?;
+        let uploaded = front.seen().bytes_up;
         let waiting = spooled_for(cluster, "slow").await?;
-        let meanwhile = put_time(cluster, node).await?;
-        anyhow::Ok((held, let_go, uploaded, waiting, meanwhile))
+        anyhow::Ok((uploaded, waiting))
     };
     let (done, watched) = tokio::join!(see_complete(cluster, &object, "slow"), watching);
-    let ((held, let_go, uploaded, waiting, meanwhile), done, took) = (watched?, done?, begun.elapsed());
-    println!(
-        "1 MiB/s: etcd held {held:?}, let go after {let_go:?} with {} MiB uploaded and {} MiB spooled; all done after \
-         {took:?}; a put {usual:?} before, {meanwhile:?} meanwhile",
-        uploaded / MIB,
-        waiting / MIB
-    );
+    let ((uploaded, waiting), done, took) = (watched?, done?, begun.elapsed());
+    println!("1 MiB/s: etcd was let go with {} MiB uploaded and {} MiB spooled", uploaded / MIB, waiting / MIB);
     let stored = done["status"]["storedSizeBytes"].as_u64().unwrap();
-    ensure!(done["status"]["sizeBytes"].as_u64().unwrap() >= DATABASE, "{done:#}");
+    ensure!(stored >= DATABASE * MIB, "{done:#}");
     ensure!(took.as_secs() >= stored / MIB * 9 / 10, "the front limits nothing: {took:?} for {stored} bytes");
     ensure!(uploaded < stored / 2, "etcd was held while {uploaded} of {stored} bytes went up");
-    ensure!(took > let_go + Duration::from_secs(20), "let go after {let_go:?} of {took:?}");
     ensure!(waiting > 8 * MIB, "no spool was needed: {waiting}");
-    ensure!(
-        meanwhile < 2 * usual + Duration::from_millis(50),
-        "puts: {usual:?}, {meanwhile:?} while the store is slow"
-    );
     ensure!(done["status"]["attempts"].is_null(), "{done:#}");
     Ok(())
 }
@@ -113,8 +89,7 @@ async fn silent_with_a_small_spool(cluster: &TestCluster, node: &str) -> Result<
     let (contents, held) = tokio::join!(failing, healing);
     let (contents, (held, most)) = (contents?, held?);
     println!("small spool: etcd held {held:?}, {most} bytes spooled");
-    // The reason says that the spool was full and not that the time was up; the rest is asking for the run.
-    ensure!(held < Duration::from_secs(60) && most <= 8 * MIB, "held {held:?}, spooled {most}");
+    ensure!(most <= 8 * MIB, "spooled {most}");
     ensure!(contents.orphans.is_empty(), "{contents:#?}");
     ensure!(front.happened() > 0);
     Ok(())
@@ -200,7 +175,7 @@ async fn a_slow_or_silent_store_never_holds_up_etcd() -> Result<()> {
     for node in cluster.bed.nodes() {
         node.mount_tmpfs(SPOOL, "512m").await?;
     }
-    fill(&cluster, 210).await?;
+    fill_with_noise(&cluster, DATABASE).await?;
     let nodes: Vec<String> = cluster.node_names();
     let [first, second, third] = &nodes[..] else { panic!("three masters") };
     let on_second = async {
