@@ -29,7 +29,9 @@ export built
 programs=("$@")
 if [ ${#programs[@]} -eq 0 ]; then
   # The longest first, so that the lanes end together.
-  programs=(restore_by_object faults situations retention masters_coordinated slow_store ownership restore_matrix masters_killed restore_member masters_by_hand masters_kublr masters_apart masters_reinitialize sick_etcd masters_restore scheduled_backup)
+  programs=(faults situations retention restore_by_object sick_etcd masters_killed ownership scheduled_backup masters_kublr catalog sick_store
+    masters_coordinated slow_store restore_member restore_matrix restore_of_another masters_reinitialize masters_restore encrypted_backup
+    masters_by_hand recover_namespace masters_apart)
   for file in e2e/tests/*.rs; do
     name=$(basename "$file" .rs)
     [[ $name == cases_* || " ${programs[*]} " == *" $name "* ]] || programs+=("$name")

@@ -8,6 +8,7 @@ use anyhow::{Context, Result, bail};
 use lifeboat_testbed::{EtcdLine, ManagedProcess, S3Front, Testbed, TestbedNode, TestbedOptions};
 use serde_json::{Value, json};
 
+use crate::api;
 use crate::manifests::S3Objects;
 use crate::masters::{BuildKind, CRASH_FILE, equip};
 use crate::wait::eventually;
@@ -163,15 +164,12 @@ impl TestCluster {
 
     /// One object as JSON; `None` where it does not exist.
     pub async fn get(&self, resource: &str, name: &str) -> Result<Option<Value>> {
-        let text = self.kubectl(&["get", resource, name, "-o", "json", "--ignore-not-found"]).await?;
-        Ok(if text.trim().is_empty() { None } else { Some(serde_json::from_str(&text)?) })
+        api::get(&self.bed, &self.namespace, resource, name).await
     }
 
     /// Every object of a resource.
     pub async fn list(&self, resource: &str) -> Result<Vec<Value>> {
-        let text = self.kubectl(&["get", resource, "-o", "json"]).await?;
-        let list: Value = serde_json::from_str(&text)?;
-        Ok(list["items"].as_array().cloned().unwrap_or_default())
+        api::list(&self.bed, &self.namespace, resource).await
     }
 
     /// Waits until an object is as `good` wants it, and gives it.

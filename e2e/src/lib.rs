@@ -4,6 +4,7 @@
 //! ServiceAccounts, so that a missing right is seen at once. All I/O; no knowledge of how Lifeboat decides.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stdout)]
 
+pub mod api;
 pub mod bucket;
 pub mod cluster;
 pub mod command_line;

@@ -8,7 +8,8 @@ use anyhow::{Context, Result, ensure};
 use futures::StreamExt;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::runtime::{WatchStreamExt, watcher};
-use kube::{Api, Client, ResourceExt};
+use kube::{Api, ResourceExt};
+use lifeboat_e2e::api::admin_client;
 use lifeboat_e2e::masters::{BuildKind, MANIFESTS_OFF, TestMasters, VOLUME, line_or};
 use lifeboat_e2e::pages::type_commands;
 use lifeboat_testbed::{EtcdLine, TestbedNode};
@@ -83,9 +84,7 @@ async fn what_is_printed_on_the_first_master_restores_the_others_and_a_second_or
 
 /// Every ConfigMap that one watcher sees from now on. It resumes from its last revision, as controllers do.
 async fn watch_config_maps(masters: &TestMasters) -> Result<mpsc::UnboundedReceiver<ConfigMap>> {
-    let kubeconfig = kube::config::Kubeconfig::read_from(masters.bed.kubeconfig())?;
-    let config = kube::Config::from_custom_kubeconfig(kubeconfig, &Default::default()).await?;
-    let api: Api<ConfigMap> = Api::namespaced(Client::try_from(config)?, "default");
+    let api: Api<ConfigMap> = Api::namespaced(admin_client(&masters.bed).await?, "default");
     let (sender, receiver) = mpsc::unbounded_channel();
     tokio::spawn(async move {
         let mut objects = Box::pin(watcher(api, watcher::Config::default()).applied_objects());

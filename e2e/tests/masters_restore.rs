@@ -8,8 +8,9 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use futures::StreamExt;
 use k8s_openapi::api::core::v1::ConfigMap;
+use kube::Api;
 use kube::runtime::watcher::{self, Event, watcher};
-use kube::{Api, Client};
+use lifeboat_e2e::api::admin_client;
 use lifeboat_e2e::masters::{BUMP, BuildKind, EtcdStatusAnswer, LIFEBOAT, MANIFESTS_OFF, TestMasters, VOLUME, line_or};
 use lifeboat_e2e::restores::{DIRECTORY, describe, place};
 use lifeboat_e2e::schema;
@@ -28,9 +29,7 @@ struct TestReflector {
 
 impl TestReflector {
     async fn start(masters: &TestMasters) -> Result<Self> {
-        let kubeconfig = kube::config::Kubeconfig::read_from(masters.bed.kubeconfig())?;
-        let config = kube::Config::from_custom_kubeconfig(kubeconfig, &Default::default()).await?;
-        let api: Api<ConfigMap> = Api::namespaced(Client::try_from(config)?, "default");
+        let api: Api<ConfigMap> = Api::namespaced(admin_client(&masters.bed).await?, "default");
         let lists = Arc::new(Mutex::new(0));
         let counted = Arc::clone(&lists);
         let task = tokio::spawn(async move {

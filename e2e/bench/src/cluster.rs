@@ -8,12 +8,12 @@ use std::time::{Duration, Instant, SystemTime};
 use anyhow::{Context, Result, bail, ensure};
 use futures::TryStreamExt;
 use kube::api::{DeleteParams, PostParams};
-use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::runtime::watcher::{self, watch_object};
-use kube::{Api, Client, Config};
+use kube::{Api, Client};
 use lifeboat_crds::condition::is_true;
 use lifeboat_crds::manifest::SealedManifest;
 use lifeboat_crds::{ConditionType, EtcdBackup, EtcdBackupStatus};
+use lifeboat_e2e::api::admin_client;
 use lifeboat_e2e::cluster::{BUCKET, ClusterSetup, NAMESPACE, TestCluster};
 use lifeboat_e2e::manifests::backup;
 use lifeboat_testbed::{TestbedNode, TestbedOptions};
@@ -75,9 +75,7 @@ impl BenchCluster {
         let cluster = TestCluster::start(ClusterSetup { bed, ..ClusterSetup::named("bench") }).await?;
         drop(plain);
         cluster.create_location(LOCATION).await?;
-        let kubeconfig = Kubeconfig::read_from(cluster.bed.kubeconfig())?;
-        let config = Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await?;
-        Ok(Self { cluster, client: Client::try_from(config)? })
+        Ok(Self { client: admin_client(&cluster.bed).await?, cluster })
     }
 
     /// The master.

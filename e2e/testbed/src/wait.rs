@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 
-const INTERVAL: Duration = Duration::from_millis(100);
+const SHORTEST_PAUSE: Duration = Duration::from_millis(100);
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
 /// Asks until the answer is yes.
 ///
@@ -20,6 +21,7 @@ where
     let begun = Instant::now();
     let mut last = None;
     loop {
+        let asked = Instant::now();
         match tokio::time::timeout(limit.saturating_sub(begun.elapsed()), question()).await {
             Ok(Ok(true)) => return Ok(()),
             Ok(Ok(false)) => {}
@@ -33,7 +35,8 @@ where
                 None => bail!(message),
             };
         }
-        tokio::time::sleep(INTERVAL).await;
+        // A question that starts kubectl must leave most of the processor to what it waits for.
+        tokio::time::sleep((3 * asked.elapsed()).clamp(SHORTEST_PAUSE, LONGEST_PAUSE)).await;
     }
 }
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{ObjectMeta, PostParams};
-use kube::config::{KubeConfigOptions, Kubeconfig};
-use kube::{Api, Client, Config};
+use kube::{Api, Client};
+use lifeboat_e2e::api::admin_config;
 use lifeboat_testbed::Testbed;
 use tokio::task::JoinSet;
 
@@ -45,10 +45,9 @@ pub struct ClientWriters {
 
 impl ClientWriters {
     pub async fn start(bed: &Testbed) -> Result<Self> {
-        let kubeconfig = Kubeconfig::read_from(bed.kubeconfig())?;
         let (mut writing, mut noted) = (JoinSet::new(), Vec::new());
         for node in bed.nodes() {
-            let mut config = Config::from_custom_kubeconfig(kubeconfig.clone(), &KubeConfigOptions::default()).await?;
+            let mut config = admin_config(bed).await?;
             config.cluster_url = format!("https://{}:6443", node.ip).parse()?;
             // A write that landed unheard would be refused the second time.
             config.default_retry = false;

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use http::Request;
-use kube::config::{KubeConfigOptions, Kubeconfig};
-use kube::{Client, Config};
+use kube::Client;
+use lifeboat_e2e::api::admin_config;
 use lifeboat_testbed::Testbed;
 use tokio::sync::Barrier;
 use tokio::task::JoinSet;
@@ -31,11 +31,10 @@ impl ApiClients {
     /// Begins to ask, and returns once all have answered: a silence that begins before the first answer would not be
     /// seen.
     pub async fn start(bed: &Testbed) -> Result<Self> {
-        let kubeconfig = Kubeconfig::read_from(bed.kubeconfig())?;
         let (mut asking, stop, begun) = (JoinSet::new(), CancellationToken::new(), Instant::now());
         let all_answered = Arc::new(Barrier::new(bed.nodes().len() + 1));
         for node in bed.nodes() {
-            let mut config = Config::from_custom_kubeconfig(kubeconfig.clone(), &KubeConfigOptions::default()).await?;
+            let mut config = admin_config(bed).await?;
             config.cluster_url = format!("https://{}:6443", node.ip).parse()?;
             config.default_retry = false;
             asking.spawn(ask(Client::try_from(config)?, begun, all_answered.clone(), stop.clone()));
