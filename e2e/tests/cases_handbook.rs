@@ -190,6 +190,12 @@ impl Administrator {
         self.cluster.wait_for_while_restarting(resource, name, LIMIT, |one| is_condition(one, type_, "True")).await
     }
 
+    /// A restore is complete by the first master's word; people type more slowly than the others tell.
+    async fn wait_restored(&mut self, name: &str) -> Result<()> {
+        let all_told = |one: &Value| is_condition(one, "Complete", "True") && one["status"]["nodesReady"] == "3/3";
+        self.cluster.wait_for_while_restarting("etcdr", name, LIMIT, all_told).await.map(drop)
+    }
+
     /// The schedule's complete backups, once there are so many; the oldest first.
     async fn scheduled(&self, count: usize) -> Result<Vec<Value>> {
         eventually(&format!("{count} backups of the schedule"), LIMIT, async || {
@@ -406,11 +412,7 @@ async fn tutorial(admin: &mut Administrator) -> Result<()> {
     let plan = admin.enter(commands(TUTORIAL, "plan")).await?;
     see(&plan, &["Changes:", "Resource:", "Deleted:", "Created:", "namespaces", "configmaps"])?;
     admin.enter(commands(TUTORIAL, "approve")).await?;
-    // It is complete by the first master's word; people type more slowly than the others tell.
-    admin
-        .cluster
-        .wait_for_while_restarting("etcdr", "shop-again", LIMIT, |r| r["status"]["nodesReady"] == "3/3")
-        .await?;
+    admin.wait_restored("shop-again").await?;
 
     let [shop, later, restores] = &commands(TUTORIAL, "check")[..] else { panic!("three commands") };
     see(&admin.enter(line(shop)).await?, &["orders"])?;
@@ -444,7 +446,7 @@ async fn restore_by_object(admin: &mut Administrator) -> Result<()> {
     let plan = admin.enter(commands(BY_OBJECT, "read")).await?;
     see(&plan, &["Plan:", "Resource:", "Created:", "Warnings:"])?;
     admin.enter(commands(BY_OBJECT, "approve")).await?;
-    admin.wait_true("etcdr", "back-to-monday", "Complete").await?;
+    admin.wait_restored("back-to-monday").await?;
     let shown = admin.enter(line("kubectl -n lifeboat get etcdr -o wide")).await?;
     ensure!(rows_with(&shown, &["back-to-monday", "Restored"]) == 1, "{shown}");
     see(&admin.wait(admin.laptop(&line("kubectl get namespace shop"))?, 1).await?, &["NotFound"])?;
