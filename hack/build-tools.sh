@@ -6,6 +6,7 @@
 # Each module's binaries go to target/testbed/store/<module>-<hash of go.mod and go.sum>/ and are built once;
 # links in target/testbed/bin point at the current ones. The binaries of an etcd line are also found as
 # target/testbed/bin/<line>/etcd, so that several lines stand side by side. Runs may overlap: a lock per module.
+# Where micromamba is installed, Helm of the pinned version comes ready-made from conda-forge.
 #
 # LIFEBOAT_GCFLAGS    flags of Go's compiler; only with a LIFEBOAT_TESTBED of their own
 set -euo pipefail
@@ -21,9 +22,32 @@ kube_stamp() {
   done
 }
 
-# build_one MODULE: compiles every tool of the module's go.mod into the store, unless it is there already.
+# fetch_helm DIRECTORY: fails where it is not to be had. Compiling Helm means compiling a second client of Kubernetes.
+fetch_helm() {
+  local version work=$1/.conda
+  command -v micromamba > /dev/null || return 1
+  version=$(sed -n 's|^[[:space:]]*helm.sh/helm/v4 v\([^ ]*\).*|\1|p' "$tools/helm/go.mod")
+  # By the variable: a default that is no such directory would end micromamba before it reads its flags.
+  MAMBA_ROOT_PREFIX=$work/packages micromamba create --quiet --yes --prefix "$work/helm" --no-deps \
+    --channel conda-forge --override-channels "kubernetes-helm==$version" >&2 && install -m 0755 "$work/helm/bin/helm" "$1/helm"
+  rm -rf "$work"
+  [ -x "$1/helm" ]
+}
+
+# compile MODULE DIRECTORY: all of its tools at once. A linker keeps one processor busy, and the others go on with what is left.
+compile() {
+  local ldflags="-s -w"
+  [ "$1" != kubernetes ] || ldflags="$ldflags $(kube_stamp)"
+  # A quarter of the compiler's time would go into collecting its garbage, and into debug information that the linker drops.
+  (cd "$tools/$1" && CGO_ENABLED=0 GOFLAGS=-mod=readonly GOGC=400 GOMEMLIMIT=3GiB go build -trimpath -buildvcs=false \
+    -gcflags "all=-dwarf=false ${LIFEBOAT_GCFLAGS:-}" -ldflags "$ldflags" -o "$2/" tool)
+  # Go names etcd after its package, server/v3.
+  [ ! -e "$2/server" ] || mv "$2/server" "$2/etcd"
+}
+
+# build_one MODULE: puts every tool of the module's go.mod into the store, unless it is there already.
 build_one() {
-  local module=$1 dir=$tools/$1 key dest tmp ldflags="-s -w"
+  local module=$1 dir=$tools/$1 key dest tmp
   key=$(cat "$dir/go.mod" "$dir/go.sum" "$0" | sha256sum | cut -c1-16)
   dest=$out/store/$module-$key
   exec 9>"$out/store/.$module.lock"
@@ -31,12 +55,7 @@ build_one() {
   if [ ! -e "$dest/.complete" ]; then
     echo "building $module (once; kept in ${out#"$root"/})" >&2
     tmp=$(mktemp -d "$out/store/.$module.XXXXXX")
-    [ "$module" = kubernetes ] && ldflags="$ldflags $(kube_stamp)"
-    # All at once: a linker keeps one processor busy, and the others go on with what is left to compile.
-    (cd "$dir" && CGO_ENABLED=0 GOFLAGS=-mod=readonly go build -trimpath -buildvcs=false ${LIFEBOAT_GCFLAGS:+"-gcflags=all=$LIFEBOAT_GCFLAGS"} \
-      -ldflags "$ldflags" -o "$tmp/" tool)
-    # Go names etcd after its package, server/v3.
-    [ ! -e "$tmp/server" ] || mv "$tmp/server" "$tmp/etcd"
+    if [ "$module" != helm ] || ! fetch_helm "$tmp"; then compile "$module" "$tmp"; fi
     touch "$tmp/.complete"
     rm -rf "$dest"
     mv "$tmp" "$dest"

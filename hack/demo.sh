@@ -66,7 +66,7 @@ prepare_components() {
   done
   missing=(etcd-3.6 versitygw)
   # Not optimised, which compiles sooner: no test and no benchmark uses these.
-  export LIFEBOAT_GCFLAGS="-N -l -dwarf=false"
+  export LIFEBOAT_GCFLAGS="-N -l"
 }
 
 up() {
