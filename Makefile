@@ -140,7 +140,7 @@ comparisons: tools ## 200 backups compared with the members on each line of etcd
 	LIFEBOAT_COMPARISONS=200 cargo test --workspace --exclude lifeboat-e2e --exclude lifeboat-testbed --locked --lib writes_and_compactions_are_never_taken_for_divergence
 
 .PHONY: test
-test: ## everything: lints, unit tests, storage against a real S3 server, the process tier, a restore on real masters; prints totals
+test: ## lints, unit tests, storage against a real S3 server, most of the process tier, a restore on real masters; prints totals
 	@hack/test.sh
 
 .PHONY: bench

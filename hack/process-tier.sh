@@ -3,6 +3,8 @@
 # output whole when it ends, so that nothing is mixed; `hack/test.sh` adds the totals up.
 #
 #   hack/process-tier.sh [PROGRAM…]     all of e2e/tests and of the testbed but cases_*, which `make cases` runs; or some of e2e/tests
+#
+# LIFEBOAT_LEFT_OUT    programs that are not run; each is named in the output
 set -uo pipefail
 cd "$(dirname "$0")/.."
 export LIFEBOAT_BIN_DIR=${LIFEBOAT_BIN_DIR:-$PWD/target/$(uname -m)-unknown-linux-gnu/release}
@@ -51,5 +53,9 @@ run() {
 }
 export -f run
 export logs
+for name in ${LIFEBOAT_LEFT_OUT:-}; do
+  echo "== $name: left out, \`make e2e\` runs it"
+  for index in "${!programs[@]}"; do [ "${programs[index]}" != "$name" ] || unset 'programs[index]'; done
+done
 printf '%s\n' "${programs[@]}" | xargs -P "$lanes" -I{} bash -c 'run {}'
 [ ! -e "$logs/failed" ]
