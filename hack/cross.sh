@@ -35,9 +35,7 @@ if [ ! -d "$(rustc --print target-libdir --target "$target")" ]; then
   if command -v micromamba > /dev/null; then
     version=$(rustc --version | cut -d' ' -f2)
     toolchain=$PWD/target/rust-$version
-    # By the variable: a default that is no such directory would end micromamba before it reads its flags.
-    [ -x "$toolchain/bin/cargo" ] || MAMBA_ROOT_PREFIX=$PWD/target/.packages micromamba create --quiet --yes --prefix "$toolchain" --no-deps \
-      --channel conda-forge --override-channels "rust=$version" "rust-std-$host=$version" "rust-src=$version"
+    [ -x "$toolchain/bin/cargo" ] || hack/conda-forge.sh "$toolchain" --no-deps "rust=$version" "rust-std-$host=$version" "rust-src=$version"
     # Cargo compiles a standard library for those alone who say that they know what they do.
     export PATH=$toolchain/bin:$PATH RUSTC_BOOTSTRAP=1
     set -- -Z build-std=std,panic_abort "$@"

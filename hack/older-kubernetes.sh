@@ -9,7 +9,6 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 for version in 1.32.3 1.34.3; do
   [ ! -x "$older/kube-apiserver-$version" ] || continue
-  MAMBA_ROOT_PREFIX=$work/packages micromamba create --quiet --yes --prefix "$work/$version" --no-deps \
-    --channel conda-forge --override-channels "kubernetes-server=$version"
+  hack/conda-forge.sh "$work/$version" --no-deps "kubernetes-server=$version"
   install -D -m 0755 "$work/$version/bin/kube-apiserver" "$older/kube-apiserver-$version"
 done

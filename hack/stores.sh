@@ -8,14 +8,11 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export LIFEBOAT_STORES=${LIFEBOAT_STORES:-$PWD/target/stores}
-# By the variable: a default that is no such directory would end micromamba before it reads its flags.
-export MAMBA_ROOT_PREFIX=$LIFEBOAT_STORES/.packages
 command -v micromamba > /dev/null || { echo "micromamba is missing: see https://mamba.readthedocs.io" >&2; exit 2; }
 
 # Directory, and the package with its version. Two of a store where something changed between them.
 while read -r name package; do
-  [ -d "$LIFEBOAT_STORES/$name/bin" ] || micromamba create --quiet --yes \
-    --prefix "$LIFEBOAT_STORES/$name" --channel conda-forge --override-channels "$package"
+  [ -d "$LIFEBOAT_STORES/$name/bin" ] || hack/conda-forge.sh "$LIFEBOAT_STORES/$name" "$package"
 done << 'END'
 garage-2.2.0 garage=2.2.0
 minio-2023-08-23 minio-server=2023.08.23.10.07.06
