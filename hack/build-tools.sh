@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
 # Builds the real components that tests run against, from the Go modules pinned in e2e/testbed/tools.
 #
-#   hack/build-tools.sh [MODULE…]     default: all of them
+#   hack/build-tools.sh [--quick] [MODULE…]     default: all of them
 #
 # Each module's binaries go to target/testbed/store/<module>-<hash of go.mod and go.sum>/ and are built once;
 # links in target/testbed/bin point at the current ones. The binaries of an etcd line are also found as
 # target/testbed/bin/<line>/etcd, so that several lines stand side by side. Runs may overlap: a lock per module.
-# Where micromamba is installed, Helm of the pinned version comes ready-made from conda-forge.
+# Where micromamba is installed, Helm of the pinned version comes ready-made from conda-forge. With --quick so does Kubernetes, unless it
+# is built already: that saves twenty minutes of a processor, and gives an older version than the pinned one.
 #
 # LIFEBOAT_GCFLAGS    flags of Go's compiler; only with a LIFEBOAT_TESTBED of their own
 set -euo pipefail
@@ -14,6 +15,10 @@ root=$(cd "$(dirname "$0")/.." && pwd)
 tools=$root/e2e/testbed/tools
 out=${LIFEBOAT_TESTBED:-$root/target/testbed}
 mkdir -p "$out/store" "$out/bin"
+quick=no
+if [ "${1:-}" = --quick ]; then quick=yes; shift; fi
+# The newest of conda-forge.
+ready_made_kubernetes=1.34.3
 
 kube_stamp() {
   local v=v1.35.4 p
@@ -22,43 +27,57 @@ kube_stamp() {
   done
 }
 
-# fetch_helm DIRECTORY: fails where it is not to be had. Compiling Helm means compiling a second client of Kubernetes.
-fetch_helm() {
-  local version work=$1/.conda
+# fetch MODULE DIRECTORY: its tools, ready-made. Fails where they are not to be had.
+fetch() {
+  local packages programs work=$2/.conda fetched=0
   command -v micromamba > /dev/null || return 1
-  version=$(sed -n 's|^[[:space:]]*helm.sh/helm/v4 v\([^ ]*\).*|\1|p' "$tools/helm/go.mod")
-  # By the variable: a default that is no such directory would end micromamba before it reads its flags.
-  MAMBA_ROOT_PREFIX=$work/packages micromamba create --quiet --yes --prefix "$work/helm" --no-deps \
-    --channel conda-forge --override-channels "kubernetes-helm==$version" >&2 && install -m 0755 "$work/helm/bin/helm" "$1/helm"
+  case $1 in
+    helm)
+      packages=("kubernetes-helm==$(sed -n 's|^[[:space:]]*helm.sh/helm/v4 v\([^ ]*\).*|\1|p' "$tools/helm/go.mod")")
+      programs=(helm) ;;
+    kubernetes)
+      packages=(kubernetes-{server,node,client}"==$ready_made_kubernetes")
+      programs=(kube-apiserver kube-controller-manager kube-scheduler kubeadm kubectl kubelet) ;;
+  esac
+  # Not as they are unpacked: Lifeboat opens backups with no program that others than root may change.
+  "$root/hack/conda-forge.sh" "$work" --no-deps "${packages[@]}" && install -m 0755 -t "$2" "${programs[@]/#/$work/bin/}" || fetched=1
   rm -rf "$work"
-  [ -x "$1/helm" ]
+  return $fetched
 }
 
 # compile MODULE DIRECTORY: all of its tools at once. A linker keeps one processor busy, and the others go on with what is left.
 compile() {
   local ldflags="-s -w"
+  echo "building $1 (once; kept in ${out#"$root"/})" >&2
   [ "$1" != kubernetes ] || ldflags="$ldflags $(kube_stamp)"
   # A quarter of the compiler's time would go into collecting its garbage, and into debug information that the linker drops.
   (cd "$tools/$1" && CGO_ENABLED=0 GOFLAGS=-mod=readonly GOGC=400 GOMEMLIMIT=3GiB go build -trimpath -buildvcs=false \
-    -gcflags "all=-dwarf=false ${LIFEBOAT_GCFLAGS:-}" -ldflags "$ldflags" -o "$2/" tool)
+    -gcflags "all=-dwarf=false ${LIFEBOAT_GCFLAGS:-}" -ldflags "$ldflags" -o "$2/" tool) || return
   # Go names etcd after its package, server/v3.
   [ ! -e "$2/server" ] || mv "$2/server" "$2/etcd"
 }
 
+# store HOW MODULE DESTINATION: has `fetch` or `compile` fill a directory of the store, unless that was done before.
+store() {
+  local tmp
+  [ ! -e "$3/.complete" ] || return 0
+  tmp=$(mktemp -d "$out/store/.$2.XXXXXX")
+  "$1" "$2" "$tmp" || { rm -rf "$tmp"; return 1; }
+  touch "$tmp/.complete" && rm -rf "$3" && mv "$tmp" "$3"
+}
+
 # build_one MODULE: puts every tool of the module's go.mod into the store, unless it is there already.
 build_one() {
-  local module=$1 dir=$tools/$1 key dest tmp
+  local module=$1 dir=$tools/$1 key dest older=$out/store/kubernetes-$ready_made_kubernetes
   key=$(cat "$dir/go.mod" "$dir/go.sum" "$0" | sha256sum | cut -c1-16)
   dest=$out/store/$module-$key
   exec 9>"$out/store/.$module.lock"
   flock 9
-  if [ ! -e "$dest/.complete" ]; then
-    echo "building $module (once; kept in ${out#"$root"/})" >&2
-    tmp=$(mktemp -d "$out/store/.$module.XXXXXX")
-    if [ "$module" != helm ] || ! fetch_helm "$tmp"; then compile "$module" "$tmp"; fi
-    touch "$tmp/.complete"
-    rm -rf "$dest"
-    mv "$tmp" "$dest"
+  if [ "$module" = kubernetes ] && [ $quick = yes ] && [ ! -e "$dest/.complete" ] && store fetch kubernetes "$older"; then
+    echo "Kubernetes $ready_made_kubernetes from conda-forge; \`make tools\` builds the pinned version" >&2
+    dest=$older
+  elif [ "$module" != helm ] || ! store fetch helm "$dest"; then
+    store compile "$module" "$dest"
   fi
   exec 9>&-
   local f target

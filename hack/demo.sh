@@ -7,8 +7,6 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 demo=$PWD/target/demo
 pidfile=$demo/pid
-# Kubernetes and Helm ready-made: the newest of conda-forge, and of a version that kubeadm and the charts know.
-packages=(kubernetes-server=1.34.3 kubernetes-client=1.34.3 kubernetes-node=1.34.3 kubernetes-helm=4.2.0)
 
 # The recorded process, if it is still the demo (a pid alone may belong to somebody else by now).
 running() { [ -f "$pidfile" ] && grep -qs lifeboat-demo "/proc/$(cat "$pidfile")/cmdline"; }
@@ -51,19 +49,8 @@ prepare_components() {
   fi
   LIFEBOAT_TESTBED=$PWD/target/demo-components
   ! has_components "$LIFEBOAT_TESTBED" || return 0
-  local program
-  if [ ! -x "$LIFEBOAT_TESTBED/conda/bin/kube-apiserver" ]; then
-    say "Fetching Kubernetes and Helm from conda-forge"
-    # By the variable: a default that is no such directory would end micromamba before it reads its flags.
-    MAMBA_ROOT_PREFIX=$LIFEBOAT_TESTBED/.packages micromamba create --quiet --yes --prefix "$LIFEBOAT_TESTBED/conda" \
-      --channel conda-forge --override-channels "${packages[@]}"
-  fi
-  # Lifeboat opens backups with no program that others than root may change.
-  chmod go-w "$LIFEBOAT_TESTBED/conda/bin/kube-apiserver"
-  mkdir -p "$LIFEBOAT_TESTBED/bin"
-  for program in kube-apiserver kube-controller-manager kubeadm kubectl helm; do
-    ln -sfn "$LIFEBOAT_TESTBED/conda/bin/$program" "$LIFEBOAT_TESTBED/bin/$program"
-  done
+  say "Fetching Kubernetes and Helm from conda-forge"
+  hack/build-tools.sh --quick kubernetes helm
   missing=(etcd-3.6 versitygw)
   # Not optimised, which compiles sooner: no test and no benchmark uses these.
   export LIFEBOAT_GCFLAGS="-N -l"

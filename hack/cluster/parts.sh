@@ -63,6 +63,8 @@ image() {
 version=$(kubernetes_version)
 for program in kube-apiserver kube-controller-manager kube-scheduler; do
   install -D "$kubernetes/$program" "$work/root/usr/local/bin/$program"
+  # Those of conda-forge need no library, but a loader.
+  install -D -t "$work/root/lib64" /lib64/ld-linux-x86-64.so.2
   image "registry.k8s.io/$program:$version"
 done
 install -D -t "$work/root/usr/local/bin" "$(dirname "$etcd")"/{etcd,etcdctl,etcdutl}
