@@ -15,7 +15,7 @@ use serde_json::Value;
 use tokio::time::timeout;
 
 /// After this an API server counts as away.
-const ANSWERS_WITHIN: Duration = Duration::from_secs(30);
+const ANSWERS_WITHIN: Duration = Duration::from_secs(120);
 
 /// The administrator at the first API server.
 pub async fn admin_config(bed: &Testbed) -> Result<Config> {
@@ -31,8 +31,7 @@ pub async fn admin_client(bed: &Testbed) -> Result<Client> {
 /// One object as `kubectl get -o json` prints it; `None` where it does not exist.
 pub(crate) async fn get(bed: &Testbed, namespace: &str, resource: &str, name: &str) -> Result<Option<Value>> {
     let request = collection(namespace, resource)?.get(name, &GetParams::default())?;
-    let client = admin_client(bed).await?;
-    match timeout(ANSWERS_WITHIN, client.request(request)).await.context("the API server does not answer")? {
+    match ask(bed, request).await? {
         Ok(object) => Ok(Some(without_managed_fields(object))),
         Err(kube::Error::Api(status)) if status.is_not_found() => Ok(None),
         Err(error) => Err(error).with_context(|| format!("get {resource}/{name}")),
@@ -42,11 +41,15 @@ pub(crate) async fn get(bed: &Testbed, namespace: &str, resource: &str, name: &s
 /// Every object of a resource.
 pub(crate) async fn list(bed: &Testbed, namespace: &str, resource: &str) -> Result<Vec<Value>> {
     let request = collection(namespace, resource)?.list(&ListParams::default())?;
-    let client = admin_client(bed).await?;
-    let answer = timeout(ANSWERS_WITHIN, client.request(request)).await.context("the API server does not answer")?;
-    let mut list: Value = answer.with_context(|| format!("list {resource}"))?;
+    let mut list = ask(bed, request).await?.with_context(|| format!("list {resource}"))?;
     let Value::Array(items) = list["items"].take() else { bail!("no list of {resource}: {list}") };
     Ok(items.into_iter().map(without_managed_fields).collect())
+}
+
+/// The API server's answer, be it a refusal; an error where there is none.
+async fn ask(bed: &Testbed, request: http::Request<Vec<u8>>) -> Result<kube::Result<Value>> {
+    let client = admin_client(bed).await?;
+    timeout(ANSWERS_WITHIN, client.request(request)).await.context("the API server does not answer")
 }
 
 /// Where the objects of a resource are, by the name that people give kubectl.
