@@ -1,6 +1,7 @@
 //! What the real API server accepts, refuses, and lets whom do.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stdout)]
 
+use std::fs;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -79,16 +80,22 @@ async fn defaults_are_filled_in(cluster: &TestCluster) -> Result<()> {
     Ok(())
 }
 
-/// kubectl as the agent of a node: what its token would say, by impersonation.
-async fn as_agent(cluster: &TestCluster, node: &str, args: &[&str]) -> Result<String> {
-    let user = format!("--as=system:serviceaccount:{}:lifeboat-agent", cluster.namespace);
-    let extra = format!("--as-user-extra=authentication.kubernetes.io/node-name={node}");
-    let mut all = vec![user.as_str()];
+/// The flag that makes kubectl the agent of a node: what its token would say, by impersonation. In a kubeconfig,
+/// because kubectl before 1.35 has no flag for a user's extras.
+fn agent_flag(cluster: &TestCluster, node: &str) -> Result<String> {
+    let mut kubeconfig: Value = serde_norway::from_slice(&fs::read(cluster.bed.kubeconfig())?)?;
+    let user = &mut kubeconfig["users"][0]["user"];
+    user["as"] = json!(format!("system:serviceaccount:{}:lifeboat-agent", cluster.namespace));
     if !node.is_empty() {
-        all.push(&extra);
+        user["as-user-extra"] = json!({"authentication.kubernetes.io/node-name": [node]});
     }
-    all.extend_from_slice(args);
-    cluster.kubectl(&all).await
+    let path = cluster.bed.dir().join(format!("as-agent-{node}.kubeconfig"));
+    fs::write(&path, kubeconfig.to_string())?;
+    Ok(format!("--kubeconfig={}", path.display()))
+}
+
+async fn as_agent(cluster: &TestCluster, node: &str, args: &[&str]) -> Result<String> {
+    cluster.kubectl(&[&[agent_flag(cluster, node)?.as_str()], args].concat()).await
 }
 
 async fn forbidden(outcome: Result<String>, words: &str) -> Result<()> {
@@ -196,9 +203,8 @@ async fn imports_and_nothing_else(cluster: &TestCluster, mine: &str, other: &str
     let create = async |node: &str, name: &str, annotations: Value| -> Result<String> {
         let mut object = backup(name, "policy");
         object["metadata"]["annotations"] = annotations;
-        let user = format!("--as=system:serviceaccount:{}:lifeboat-agent", cluster.namespace);
-        let extra = format!("--as-user-extra=authentication.kubernetes.io/node-name={node}");
-        let args = ["-n", &cluster.namespace, &user, &extra, "create", "--validate=false", "-f", "-"];
+        let agent = agent_flag(cluster, node)?;
+        let args = ["-n", &cluster.namespace, &agent, "create", "--validate=false", "-f", "-"];
         cluster.bed.kubectl_with_input(&args, &object.to_string()).await
     };
     let imported = |value: &str| json!({"etcd.lifeboat.dev/imported": value});
