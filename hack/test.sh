@@ -3,8 +3,8 @@
 set -uo pipefail
 cd "$(dirname "$0")/.."
 log=$(mktemp)
-dist=
-trap '[ -z "$dist" ] || kill "$dist" 2> /dev/null; rm -f "$log" "$log.dist"' EXIT
+# shellcheck disable=SC2046 # a word a job
+trap 'kill $(jobs -p) 2> /dev/null; rm -f "$log" "$log.dist"' EXIT
 failed_stages=()
 start=$SECONDS
 
@@ -33,7 +33,7 @@ must "system packages" hack/install-deps.sh
 static_programs=$PWD/target/$(uname -m)-unknown-linux-gnu/demo-programs
 nice -n 19 make -s dist PROFILE=demo-programs DIST_PACKAGES="lifeboat-operator lifeboat-agent" > "$log.dist" 2>&1 &
 dist=$!
-must "real components" hack/build-tools.sh
+must "real components" hack/build-tools.sh --quick
 stage "formatting" cargo fmt --all -- --check
 stage "lints" cargo clippy --workspace --all-targets --locked -- -D warnings
 stage "generated files are current" hack/generated.sh
@@ -48,15 +48,19 @@ else
   echo "== licences and sources of dependencies: left out, cargo-deny is not installed (cargo install cargo-deny --locked)"
 fi
 echo "== advisories on dependencies: left out, only GitHub's workflow has their database"
+has_cluster_tier() { [ -d /sys/fs/cgroup/memory ] && [ "$(id -u)" = 0 ]; }
+# Unit tests leave a third of the processors idle. Should this fail, the cluster tier does it again and says why.
+if has_cluster_tier; then nice -n 19 hack/cluster/parts.sh > /dev/null 2>&1 & fi
 # Everything but the process tier, the S3 conformance suite against a real server included.
 stage "unit and component tests" cargo test --workspace --exclude lifeboat-e2e --exclude lifeboat-testbed --lib --bins --test '*' --locked --no-fail-fast
 
 stage "examples" hack/examples.sh
 
-# The process tier runs on the programs that are there already. With the long suites of faults, a slow machine takes over 90 minutes.
-stage "process tier" env LIFEBOAT_BIN_DIR="$PWD/target/debug" LIFEBOAT_LANES=3 LIFEBOAT_LEFT_OUT="faults sick_etcd sick_store" hack/process-tier.sh
+# The process tier runs on the programs that are there already. These suites take longer than all others together, and do not fit in.
+left_out=(faults sick_etcd sick_store slow_store situations catalog ownership restore_of_another masters_kublr masters_by_hand masters_apart)
+stage "process tier" env LIFEBOAT_BIN_DIR="$PWD/target/debug" LIFEBOAT_LANES=3 LIFEBOAT_LEFT_OUT="${left_out[*]}" hack/process-tier.sh
 wait "$dist"
-built=$? dist=
+built=$?
 static_binaries() { cat "$log.dist"; return "$built"; }
 must "static binaries" static_binaries
 export LIFEBOAT_BIN_DIR=$static_programs
@@ -69,7 +73,7 @@ cluster_tier() {
   hack/cluster.sh down
   return $ended
 }
-if [ -d /sys/fs/cgroup/memory ] && [ "$(id -u)" = 0 ]; then
+if has_cluster_tier; then
   stage "cluster tier" cluster_tier
 else
   echo "== cluster tier: left out, it needs root and the controllers of cgroup v1 (docs/testing.md)"

@@ -8,6 +8,10 @@ permissions: {contents: read}
 
 jobs:
   test:
+    strategy:
+      fail-fast: false
+      # The second has the suites that the first leaves out.
+      matrix: {command: [.ci/run, make e2e]}
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     # The tests make network namespaces and mounts.
@@ -21,7 +25,7 @@ jobs:
       - uses: actions/setup-go@v6
         with: {go-version: "1.26", cache: false}
       - run: git config --global --add safe.directory "$PWD"
-      - run: .ci/run
+      - run: ${{ matrix.command }}
 
   dependencies:
     runs-on: ubuntu-24.04
