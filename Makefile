@@ -115,11 +115,11 @@ restore-matrix: tools $(if $(filter $(DIST),$(BIN_DIR)),dist) ## restores with s
 	done
 
 .PHONY: cases
-cases: tools $(if $(filter $(DIST),$(BIN_DIR)),dist) ## masters, files and settings as people have them, each put to the product on real components (e2e/tests/cases_*.rs)
+cases: tools $(if $(filter $(DIST),$(BIN_DIR)),dist) ## masters, files and settings as people have them, each put to the product on real components (e2e/tests/e2e/cases_*.rs)
 	@hack/stores.sh install
 	@hack/older-kubernetes.sh
 	@hack/released.sh
-	LIFEBOAT_BIN_DIR=$(abspath $(BIN_DIR)) hack/process-tier.sh $(patsubst e2e/tests/%.rs,%,$(wildcard e2e/tests/cases_*.rs))
+	LIFEBOAT_BIN_DIR=$(abspath $(BIN_DIR)) hack/process-tier.sh $(patsubst e2e/tests/%.rs,%,$(wildcard e2e/tests/e2e/cases_*.rs))
 
 .PHONY: examples
 examples: tools ## install.yaml and each file of examples/ applied to a real API server

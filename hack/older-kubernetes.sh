@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Fetches API servers older than the testbed's from conda-forge, as target/testbed/older/kube-apiserver-VERSION: the
-# oldest that is supported, and the one before the testbed's. e2e/tests/cases_open.rs opens backups across versions.
+# oldest that is supported, and the one before the testbed's. e2e/tests/e2e/cases_open.rs opens backups across versions.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 older=${LIFEBOAT_TESTBED:-$PWD/target/testbed}/older

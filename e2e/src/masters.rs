@@ -51,12 +51,11 @@ pub enum BuildKind {
 }
 
 impl BuildKind {
-    /// Where its programs are. Of what ships: `LIFEBOAT_BIN_DIR`, else the static release build.
+    /// Where its programs are. Of what ships: `LIFEBOAT_BIN_DIR`, else the development build.
     pub fn directory(self) -> PathBuf {
         let target = std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| workspace().join("target"), PathBuf::from);
         match self {
-            Self::Release => std::env::var_os("LIFEBOAT_BIN_DIR")
-                .map_or_else(|| target.join("x86_64-unknown-linux-gnu/release"), PathBuf::from),
+            Self::Release => std::env::var_os("LIFEBOAT_BIN_DIR").map_or_else(|| target.join("debug"), PathBuf::from),
             Self::WithCrashPoints => target.join("debug"),
             Self::LastRelease => target.join("released/bin"),
         }
@@ -65,7 +64,7 @@ impl BuildKind {
     pub fn program(self, name: &str) -> Result<PathBuf> {
         let path = self.directory().join(name);
         let make = match self {
-            Self::Release => "run `make dist`, or set LIFEBOAT_BIN_DIR",
+            Self::Release => "run `cargo build --workspace`, or set LIFEBOAT_BIN_DIR",
             Self::WithCrashPoints => "run `cargo build --workspace`",
             Self::LastRelease => "run hack/released.sh",
         };

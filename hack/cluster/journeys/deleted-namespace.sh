@@ -16,7 +16,7 @@ is_bound() { [ "$(field pvc/data .status.phase)" = Bound ]; }
 owners() { shop get "$toys/bear" deployment/web --output json | jq --compact-output '[.items[] | {apiVersion, kind} + (.metadata | {name, uid})]'; }
 
 # --- The shop: a run of its CronJob has ended, and its settings belong to two others.
-fill() { sed "s/\bshop\b/$name/g" "$root/e2e/tests/shop.yaml" | kubectl apply --filename -; }
+fill() { sed "s/\bshop\b/$name/g" "$root/e2e/tests/e2e/shop.yaml" | kubectl apply --filename -; }
 PAUSE=1 eventually 60 "the shop to be filled" fill
 shop create job --from=cronjob/report report-1 > /dev/null
 shop patch configmap/settings --type merge --patch "{\"metadata\": {\"ownerReferences\": $(owners)}}" > /dev/null

@@ -1,0 +1,95 @@
+//! A backup of another cluster is restored by an EtcdRestore, once somebody says whose it is; what comes back is that
+//! cluster, and its archives stay untouched until they are taken over.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use lifeboat_e2e::cluster::{ClusterSetup, TestCluster, condition, is_condition, is_terminal};
+use lifeboat_e2e::fill::connect;
+use lifeboat_e2e::manifests::backup;
+use lifeboat_e2e::requests::{approve, planned, reason, restore};
+use lifeboat_e2e::wait::eventually;
+use lifeboat_testbed::TestbedOptions;
+use serde_json::{Value, json};
+
+const MINUTE: Duration = Duration::from_secs(60);
+/// Where the API server keeps the object by whose UID a cluster is known.
+const KUBE_SYSTEM: &str = "/registry/namespaces/kube-system";
+const LOCATION: &str = "/var/lib/lifeboat/locations/bucket/location.yaml";
+/// State of a host that is none of this cluster's.
+const STRANGER: &str = "/run/lifeboat-of-another";
+
+async fn uid(cluster: &TestCluster) -> Result<String> {
+    cluster.bed.kubectl(&["get", "namespace", "kube-system", "-o", "jsonpath={.metadata.uid}"]).await
+}
+
+/// Another cluster's archive: taken by a host that nobody here knows, while kube-system has another UID.
+async fn archive_of(cluster: &TestCluster, own: &str, other: &str) -> Result<Value> {
+    let node = &cluster.bed.nodes()[0];
+    let kept = node.path(LOCATION);
+    eventually("the location to be kept on the master", 2 * MINUTE, async || anyhow::Ok(kept.exists().then_some(())))
+        .await?;
+    let mut etcd = connect(cluster).await?;
+    let found = etcd.get(KUBE_SYSTEM, None).await?;
+    let object = found.kvs().first().context("no kube-system")?.value().to_vec();
+    let at = object.windows(own.len()).position(|part| part == own.as_bytes()).context("no UID in it")?;
+    let mut theirs = object.clone();
+    theirs[at..at + own.len()].copy_from_slice(other.as_bytes());
+    etcd.put(KUBE_SYSTEM, theirs, None).await?;
+    let args = ["etcd", "backup", "--location", LOCATION, "--state-dir", STRANGER, "-o", "json"];
+    let output = node.command("/opt/lifeboat/bin/lifeboat").args(args).output().await?;
+    etcd.put(KUBE_SYSTEM, object, None).await?;
+    ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    Ok(serde_json::from_slice(&output.stdout)?)
+}
+
+#[tokio::test]
+async fn a_backup_of_another_cluster_is_restored_where_allowed_and_its_archives_are_taken_over_first() -> Result<()> {
+    let bed = TestbedOptions { masters: 1, ..TestbedOptions::default() };
+    let mut cluster =
+        TestCluster::start(ClusterSetup { restores: true, bed, ..ClusterSetup::named("of-another") }).await?;
+    cluster.create_location("bucket").await?;
+    let own = uid(&cluster).await?;
+    let last = if own.ends_with('0') { '1' } else { '0' };
+    let other = format!("{}{last}", &own[..own.len() - 1]);
+    let taken = archive_of(&cluster, &own, &other).await?;
+    let (id, sha256) = (taken["backupId"].as_str().context("no ID")?, taken["sha256"].as_str().context("no digest")?);
+    cluster.bed.kubectl(&["-n", "default", "create", "configmap", "after"]).await?;
+
+    let mut wanted = restore("theirs", &json!({"archive": {"locationRef": {"name": "bucket"}, "backupId": id}}));
+    cluster.apply(&wanted).await?;
+    let refused = cluster.wait_for("etcdr", "theirs", MINUTE, |r| reason(r, "Ready") == "ArchiveMissing").await?;
+    let words = condition(&refused, "Ready").unwrap()["message"].as_str().unwrap();
+    ensure!(words.contains("etcd.lifeboat.dev/allow-other-cluster"), "{words}");
+    wanted["metadata"]["annotations"] =
+        json!({"etcd.lifeboat.dev/allow-other-cluster": other, "etcd.lifeboat.dev/trust": sha256});
+    cluster.apply(&wanted).await?;
+    let (plan, code) = planned(&cluster, "theirs").await?;
+    let warnings = plan["status"]["plan"]["warnings"].to_string();
+    ensure!(warnings.contains("AllowedOtherCluster: ") && warnings.contains("TrustedByHand: "), "{warnings}");
+    approve(&cluster, "theirs", &code).await?;
+    cluster
+        .wait_for_while_restarting("etcdr", "theirs", 4 * MINUTE, |r| reason(r, "Ready") == "Restored")
+        .await
+        .context("restored")?;
+    ensure!(uid(&cluster).await? == other, "this is not the other cluster");
+    let left = cluster.bed.kubectl(&["-n", "default", "get", "configmaps", "-o", "name"]).await?;
+    ensure!(!left.contains("after"), "{left}");
+
+    // A kubelet ends pods that the restored API does not know; their successors find out whose archives these are.
+    for node in cluster.node_names() {
+        cluster.agents.get_mut(&node).unwrap().kill9().await?;
+        cluster.start_agent(&node).await?;
+    }
+    cluster.apply(&backup("meanwhile", "bucket")).await?;
+    let failed = cluster.wait_for("etcdb", "meanwhile", 3 * MINUTE, is_terminal).await?;
+    ensure!(failed["status"]["failure"]["reason"] == "OwnedByAnother", "{failed:#}");
+    let is_refused = |l: &Value| reason(l, "Writable") == "OwnedByAnother";
+    cluster.wait_for("etcdbl", "bucket", 3 * MINUTE, is_refused).await.context("whose archives these are")?;
+    cluster.kubectl(&["annotate", "etcdbl", "bucket", &format!("etcd.lifeboat.dev/take-over={other}")]).await?;
+    cluster.wait_for("etcdbl", "bucket", 2 * MINUTE, |l| is_condition(l, "Writable", "True")).await?;
+    cluster.apply(&backup("own", "bucket")).await?;
+    let done = cluster.wait_for("etcdb", "own", 2 * MINUTE, is_terminal).await?;
+    ensure!(is_condition(&done, "Complete", "True"), "{done:#}");
+    cluster.shutdown().await
+}
