@@ -10,7 +10,7 @@
 #
 # LIFEBOAT_TARGET     kind of machine, in Rust's words; default: this one's. Programs of another one are asked by qemu
 # LIFEBOAT_TESTBED    where hack/build-tools.sh put etcd and etcdutl; default: target/testbed
-# LIFEBOAT_BIN_DIR    static binaries; default: what `make dist` builds
+# LIFEBOAT_BIN_DIR    the binaries; default: the static ones of `make dist`. A development build gets its libraries added
 # LIFEBOAT_REGISTRY   what images are named after, as the chart's image.registry
 # SOURCE_DATE_EPOCH   time of all files and of the image, seconds since 1970; default 0
 set -euo pipefail
@@ -66,12 +66,15 @@ make_tools() {
   find "$1" -type d -exec chmod 0755 {} +
 }
 
+# libraries_of BINARY: the loader and the shared libraries of a development build. A static binary has none.
+libraries_of() { ldd "$1" 2> /dev/null | grep -oE '/[^ ]+' || true; }
+
 # quoted WORD…: as the inside of a list in JSON.
 quoted() { printf '"%s",' "$@" | sed 's/,$//'; }
 
 # build NAME BINARY USER OUT LAYER…: one archive of these layers.
 build() {
-  local name=$1 binary=$2 user=$3 out=$4 layers=("${@:5}") dir said revision id ids=() config layer history
+  local name=$1 binary=$2 user=$3 out=$4 layers=("${@:5}") dir said revision id ids=() config layer history library
   [ -x "$bin_dir/$binary" ] || die "$bin_dir/$binary does not exist: run \`make dist\`, or set LIFEBOAT_BIN_DIR"
   # The binary knows what it is, `lifeboat 0.1.0 (0123456789ab)`; labels that say something else would be lies.
   said=$("${runner[@]}" "$bin_dir/$binary" --version)
@@ -84,6 +87,7 @@ build() {
   [[ " ${layers[*]} " != *" tools "* ]] || make_tools "$dir/tools"
   install -d -m 0755 "$dir/program" "$dir/program/usr" "$dir/program/usr/local" "$dir/program/usr/local/bin"
   install -m 0755 "$bin_dir/$binary" "$dir/program/usr/local/bin/$binary"
+  for library in $(libraries_of "$bin_dir/$binary"); do install -D -m 0755 "$library" "$dir/program$library"; done
   mkdir "$dir/archive"
   for layer in "${layers[@]}"; do
     pack "$dir/$layer" "$dir/layer.tar" .
@@ -144,13 +148,16 @@ look_into() {
     tar --extract --file "$dir/$layer" --directory "$dir/root"
   done
   diff "$dir/ids" <(json_strings "$config" diff_ids) || die "$archive: layers are not those of the config"
-  expected=$(printf '%s\n' etc/group etc/passwd etc/ssl/certs/ca-certificates.crt "usr/local/bin/$binary" "${@:3}" | LC_ALL=C sort)
+  expected=$({
+    printf '%s\n' etc/group etc/passwd etc/ssl/certs/ca-certificates.crt "usr/local/bin/$binary" "${@:3}"
+    libraries_of "$bin_dir/$binary" | cut -c2-
+  } | LC_ALL=C sort)
   diff <(cd "$dir/root" && find . ! -type d -printf '%P\n' | LC_ALL=C sort) <(echo "$expected") || die "$archive: not the files that belong there"
   [ "$(find "$dir/root" -perm /0022 | wc -l)" = 0 ] || die "$archive: something is writable by others than root"
   local entrypoint
   entrypoint=$(json_strings "$config" Entrypoint)
   [ -x "$dir/root$entrypoint" ] || die "$archive: $entrypoint cannot be run"
-  # With nothing but the image around it: a binary that needs a loader or a library does not get this far.
+  # With nothing but the image around it: a binary that lacks a library does not get this far.
   local enter=(chroot)
   [ "$(id -u)" = 0 ] || enter=(unshare --map-root-user chroot)
   "${enter[@]}" "$dir/root" "$entrypoint" --version > /dev/null || die "$archive: $entrypoint does not run with what is in the image"
