@@ -21,3 +21,4 @@ pub mod runs;
 pub mod schema;
 pub mod stock_tools;
 pub mod wait;
+pub mod wording;
