@@ -43,7 +43,8 @@ use crate::restore_commands::{RestoreCommand, run_restore_command};
 const WORKER_THREADS: usize = 2;
 
 fn main() -> ExitCode {
-    lifeboat_heap::keep_small();
+    lifeboat_glibc::heap::keep_small();
+    lifeboat_glibc::name_service::use_built_in_sources();
     announce_program();
     match LifeboatCli::parse().command {
         LifeboatCommand::Agent(arguments) => run_agent(*arguments),

@@ -13,6 +13,7 @@ use lifeboat_process::logging::start_logging;
 const WORKER_THREADS: usize = 2;
 
 fn main() -> ExitCode {
+    lifeboat_glibc::name_service::use_built_in_sources();
     let arguments = OperatorArguments::parse();
     if let Err(error) = start_logging(&arguments.log) {
         // Nothing is logged yet.

@@ -53,6 +53,7 @@ use lifeboat_decisions::screen::printable;
 const WIDEST: usize = 120;
 
 fn main() -> ExitCode {
+    lifeboat_glibc::name_service::use_built_in_sources();
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return fail(&CommandFailure::NotDone(format!("cannot start: {error}"))),

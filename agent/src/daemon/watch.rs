@@ -174,7 +174,7 @@ impl<C> WorkTracker<C> {
         self.tasks.spawn(async {
             work.await;
             // The next may be hours away.
-            lifeboat_heap::give_back();
+            lifeboat_glibc::heap::give_back();
         });
         self.running.insert(id, cancel);
     }

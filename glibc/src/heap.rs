@@ -1,7 +1,5 @@
 //! What the C library's heap keeps of what was freed. glibc keeps much of it: a process that works for seconds and
-//! rests for hours would hold for all of them what it needed for some. The only unsafe code of the product
-//! (docs/adr/017): two calls that take numbers and touch no memory of ours. Where the C library is another one, nothing
-//! is done.
+//! rests for hours would hold for all of them what it needed for some (docs/adr/017).
 
 /// Blocks from this size on are mapped on their own and go back when they are freed, bytes. glibc's default, which it
 /// gives up by itself: freeing one mapped block raises it to that block's size, and the parts of archives are 8 MiB.
