@@ -39,7 +39,7 @@ async fn main() -> Result<()> {
         namespace: "lifeboat".into(),
         restores: true,
         // Any master may be asked to open a backup, and does so with its own API server's program.
-        bed: TestbedOptions { api_servers: 3, ..TestbedOptions::default() },
+        bed: TestbedOptions { api_servers: 3, node_dirs: vec!["/root".into()], ..TestbedOptions::default() },
         ..ClusterSetup::named("demo")
     };
     println!("starting three masters and an S3 server");
@@ -66,7 +66,8 @@ async fn main() -> Result<()> {
     every_minute["spec"]["runOnCreate"] = json!(true);
     std::fs::write(manifests.join("schedule.yaml"), serde_norway::to_string(&every_minute)?)?;
     cluster.apply(&location).await?;
-    cluster.wait_for("etcdbl", "offsite", Duration::from_secs(60), |l| is_condition(l, "Ready", "True")).await?;
+    let is_ready = |location: &serde_json::Value| is_condition(location, "Ready", "True");
+    cluster.bed.while_starting(|limit| cluster.wait_for("etcdbl", "offsite", limit, is_ready)).await?;
     cluster.bed.kubectl(&["create", "namespace", NAMESPACE]).await?;
     for name in ["orders", "prices"] {
         cluster.bed.kubectl(&["-n", NAMESPACE, "create", "configmap", name, "--from-literal=currency=EUR"]).await?;
@@ -76,7 +77,7 @@ async fn main() -> Result<()> {
     let latest = json!({"latest": {"scheduleRef": {"name": "every-minute"}, "notAfter": "TIME"}});
     std::fs::write(manifests.join("restore.yaml"), serde_norway::to_string(&restore("back", &latest))?)?;
     let has_succeeded = |s: &serde_json::Value| is_condition(s, "LastBackupSucceeded", "True");
-    cluster.wait_for("etcdbs", "every-minute", Duration::from_secs(120), has_succeeded).await?;
+    cluster.bed.while_starting(|limit| cluster.wait_for("etcdbs", "every-minute", limit, has_succeeded)).await?;
     println!("the first backup is complete and verified");
     std::fs::write(dir.join("ready"), &cluster.bed.s3().endpoint)?;
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);

@@ -19,11 +19,29 @@ use crate::process::{NamespaceEntry, ProcessIdentity, inner};
 const INIT: &str = r#"set -e
 hostname "$1"; shift
 ip link set lo up
-while [ $# -gt 0 ]; do mkdir -p "$1" "$2"; mount --bind "$1" "$2"; shift 2; done
+while [ $# -gt 0 ]; do mkdir -p "$1" "$2"; mount --rbind "$1" "$2"; shift 2; done
 exec 3<&0
 echo ready
 cat <&3 >/dev/null & wait $!
 "#;
+
+/// The binds that give a node its own copy of each of `directories`, stored below `root`. The `shared` directories stay
+/// visible even if they are below one of those, as a checkout in /root is.
+pub(crate) fn node_binds(
+    root: &Path,
+    directories: impl Iterator<Item = PathBuf>,
+    shared: &[&Path],
+) -> Vec<(PathBuf, PathBuf)> {
+    let mut binds = Vec::new();
+    for directory in directories {
+        let covered: Vec<&Path> = shared.iter().copied().filter(|path| path.starts_with(&directory)).collect();
+        let outermost =
+            covered.iter().filter(|path| !covered.iter().any(|other| other != *path && path.starts_with(other)));
+        binds.extend(outermost.map(|path| (path.to_path_buf(), on_host(root, path))));
+        binds.push((on_host(root, &directory), directory));
+    }
+    binds
+}
 
 /// Namespaces with a living init.
 #[derive(Debug)]

@@ -116,7 +116,7 @@ pub struct TestbedOptions {
     pub buckets: Vec<String>,
     /// Further host directories that each node gets its own of, beside those of Kubernetes, etcd and Lifeboat.
     pub node_dirs: Vec<PathBuf>,
-    /// How long the start may take in all before it is an error.
+    /// How long a step of the start may make no progress before it is an error.
     pub start_timeout: Duration,
 }
 

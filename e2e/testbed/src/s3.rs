@@ -111,7 +111,7 @@ impl S3Server {
         if !process.as_mut().is_some_and(ManagedProcess::is_running) {
             *process = Some(ManagedProcess::start(self.recipe.clone())?);
         }
-        wait_for("the S3 server", Duration::from_secs(15), async || Ok(TcpStream::connect(self.address).await.is_ok()))
+        wait_for("the S3 server", Duration::from_secs(90), async || Ok(TcpStream::connect(self.address).await.is_ok()))
             .await
             .with_context(|| tail(&self.log))
     }

@@ -118,6 +118,10 @@ impl SupervisedPods {
         self.lock().get(pod)?.child.as_ref().and_then(|child| inner(child.id()))
     }
 
+    pub(crate) fn is_crash_looping(&self) -> bool {
+        self.lock().values().any(|pod| pod.crashes > 2)
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.lock().is_empty()
     }

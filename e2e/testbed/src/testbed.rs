@@ -15,7 +15,7 @@ use crate::front::S3Front;
 use crate::front::etcd::EtcdFront;
 use crate::front::kubelet::KubeletFront;
 use crate::front::webhook::WebhookServer;
-use crate::machine::NamespaceMachine;
+use crate::machine::{NamespaceMachine, node_binds};
 use crate::network::{TestbedNetwork, set_port};
 use crate::node::{AGENT_GROUP, NODE_DIRS, TestbedNode};
 use crate::options::TestbedOptions;
@@ -24,7 +24,7 @@ use crate::s3::{S3Server, STORE_PORT};
 use crate::summary::{MasterSummary, StoreSummary, TestbedSummary};
 use crate::supervisor::{InitialCluster, PodSupervisor, SupervisedNode, SupervisedPods};
 use crate::sweep::SubnetClaim;
-use crate::wait::wait_for;
+use crate::wait::{wait_for, while_progressing};
 use crate::workdir::Workdir;
 use crate::{kubeadm, registration};
 
@@ -112,11 +112,11 @@ impl Testbed {
             _claim: claim,
         };
 
-        bed.etcd_healthy(bed.options.start_timeout).await?;
+        bed.while_starting(|limit| bed.etcd_healthy(limit)).await?;
         birth.over.store(true, Ordering::SeqCst);
         tracing::debug!(elapsed = ?begun.elapsed(), "etcd is healthy");
         if bed.options.api_servers > 0 {
-            bed.api_ready(bed.options.start_timeout).await?;
+            bed.while_starting(|limit| bed.api_ready(limit)).await?;
             tracing::debug!(elapsed = ?begun.elapsed(), "API is ready");
             bed.populate().await?;
         }
@@ -128,6 +128,19 @@ impl Testbed {
         Ok(bed)
     }
 
+    /// Runs a wait with the start timeout, and again each time that it fails while the testbed is making progress: its
+    /// logs have grown, and no static pod is crashing.
+    pub async fn while_starting<T, Waiting>(&self, wait: impl Fn(Duration) -> Waiting) -> Result<T>
+    where
+        Waiting: Future<Output = Result<T>>,
+    {
+        let progress = || {
+            let is_crashing = self.nodes.iter().any(|node| node.pods.is_crash_looping());
+            (!is_crashing).then(|| self.workdir.log_bytes())
+        };
+        while_progressing(progress, || wait(self.options.start_timeout)).await
+    }
+
     async fn populate(&self) -> Result<()> {
         let nodes = futures::future::try_join_all(self.nodes.iter().map(|node| registration::create_node(self, node)));
         let controllers = async {
@@ -135,8 +148,10 @@ impl Testbed {
                 return Ok(());
             }
             let account = ["get", "--raw", "/api/v1/namespaces/default/serviceaccounts/default"];
-            wait_for("the controller manager's first work", self.options.start_timeout, async || {
-                self.kubectl(&account).await.map(|_account| true)
+            self.while_starting(|limit| {
+                wait_for("the controller manager's first work", limit, || async {
+                    self.kubectl(&account).await.map(|_account| true)
+                })
             })
             .await
             .with_context(|| self.first().pod_log_tail("kube-controller-manager"))
@@ -150,7 +165,7 @@ impl Testbed {
     /// Waits until every member of etcd serves linearizable reads.
     pub async fn etcd_healthy(&self, limit: Duration) -> Result<()> {
         let endpoints = self.nodes.iter().map(|node| format!("https://{}:2379", node.ip)).collect::<Vec<_>>().join(",");
-        let args = ["endpoint", "health", "--command-timeout=3s", "--endpoints", &endpoints];
+        let args = ["endpoint", "health", "--command-timeout=10s", "--endpoints", &endpoints];
         wait_for("all members of etcd healthy", limit, async || {
             self.etcdctl(self.first(), &args).await.map(|_healthy| true)
         })
@@ -162,7 +177,7 @@ impl Testbed {
     pub async fn api_ready(&self, limit: Duration) -> Result<()> {
         for node in self.nodes.iter().take(self.options.api_servers) {
             let server = format!("https://{}:6443", node.ip);
-            let args = ["get", "--raw", "/readyz", "--request-timeout=3s", "--server", &server];
+            let args = ["get", "--raw", "/readyz", "--request-timeout=10s", "--server", &server];
             wait_for(&format!("API server of {} ready", node.name), limit, async || {
                 self.kubectl(&args).await.map(|answer| answer == "ok")
             })
@@ -406,7 +421,7 @@ fn build_node(
     let name = format!("master-{ordinal}");
     let root = dir.join(&name);
     let own = NODE_DIRS.iter().map(PathBuf::from).chain(options.node_dirs.iter().cloned());
-    let binds: Vec<_> = own.map(|path| (crate::machine::on_host(&root, &path), path)).collect();
+    let binds = node_binds(&root, own, &[&workspace(), binaries.root(), dir]);
     let machine = NamespaceMachine::boot(&name, &binds)?;
     Ok(TestbedNode {
         ip: network.node(ordinal),

@@ -7,6 +7,8 @@ use anyhow::{Context, Result, bail};
 
 const SHORTEST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+/// A process that logs the same error again and again also looks like progress.
+const MOST_WAITS: u64 = 10;
 
 /// Asks until the answer is yes.
 ///
@@ -40,9 +42,49 @@ where
     }
 }
 
+/// Repeats a wait that has failed as long as `progress` has changed during it; `None` means that there is no hope.
+pub(crate) async fn while_progressing<T, Waiting>(
+    progress: impl Fn() -> Option<u64>,
+    wait: impl Fn() -> Waiting,
+) -> Result<T>
+where
+    Waiting: Future<Output = Result<T>>,
+{
+    for _ in 1..MOST_WAITS {
+        let before = progress();
+        match wait().await {
+            Err(error) if progress().is_some_and(|now| Some(now) != before) => {
+                tracing::info!(%error, "still starting");
+            }
+            result => return result,
+        }
+    }
+    wait().await
+}
+
 #[cfg(test)]
 mod tests {
+    use std::cell::Cell;
+
     use super::*;
+
+    /// How often a wait that never succeeds is made, given the progress after so many waits.
+    async fn waits_made(progress: impl Fn(u64) -> Option<u64>) -> u64 {
+        let waits = Cell::new(0);
+        let in_vain = || async {
+            waits.set(waits.get() + 1);
+            Err::<(), _>(anyhow::anyhow!("not ready"))
+        };
+        while_progressing(|| progress(waits.get()), in_vain).await.expect_err("it never succeeds");
+        waits.get()
+    }
+
+    #[tokio::test]
+    async fn a_wait_is_repeated_only_while_there_is_progress() {
+        assert_eq!(waits_made(|waits| Some(waits.min(3))).await, 4);
+        assert_eq!(waits_made(|waits| (waits == 0).then_some(0)).await, 1);
+        assert_eq!(waits_made(Some).await, MOST_WAITS);
+    }
 
     #[tokio::test]
     async fn a_wait_ends_with_the_first_yes_and_outlives_errors() {

@@ -31,6 +31,13 @@ impl Workdir {
         &self.path
     }
 
+    /// The size of the logs of all machines.
+    pub(crate) fn log_bytes(&self) -> u64 {
+        let entries = |directory: PathBuf| fs::read_dir(directory).into_iter().flatten().flatten();
+        let logs = entries(self.path.join("logs")).flat_map(|machine| entries(machine.path()));
+        logs.filter_map(|log| log.metadata().ok()).map(|metadata| metadata.len()).sum()
+    }
+
     pub(crate) fn keep(&mut self) {
         self.keep = true;
     }
