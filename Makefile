@@ -4,11 +4,13 @@ SHELL := /bin/bash
 
 # `make dist TARGET=aarch64-unknown-linux-gnu` and the like make programs for other machines (hack/cross.sh).
 TARGET  := $(shell uname -m)-unknown-linux-gnu
-# What ships and what the real-component tests run: static, stripped.
+# What ships, and what `make test-all` runs: static, stripped.
 PROFILE := release
 DIST    := target/$(TARGET)/$(PROFILE)
-# Tests and the demo run these binaries; `make e2e BIN_DIR=target/debug` is quicker while you work.
-BIN_DIR ?= $(DIST)
+# The minor version of Kubernetes that tests and the demo run on; hack/build-tools.sh has the choices.
+ifdef KUBERNETES
+export LIFEBOAT_KUBERNETES = $(KUBERNETES)
+endif
 # Where the scripts find what `make dist` built, whatever PROFILE is.
 images release-programs cluster-test rebuild-test upgrade-test: export LIFEBOAT_BIN_DIR = $(abspath $(DIST))
 
@@ -38,25 +40,26 @@ gen: ## writes the generated files (CRDs, reference tables, the charts' schemas 
 check: deps ## formatting and lints
 	cargo fmt --all -- --check
 	cargo clippy --workspace --all-targets --locked -- -D warnings
+	@hack/lint-scripts.sh
 
 .PHONY: check-plugin
 check-plugin: ## type-checks the plugin for macOS and Windows
 	for target in aarch64-apple-darwin x86_64-pc-windows-gnu; do \
-	  hack/cross.sh $$target check --locked --profile demo-programs -p lifeboat-plugin || exit 1; \
+	  hack/cross.sh $$target check --locked -p lifeboat-plugin || exit 1; \
 	done
 
 .PHONY: unit
-unit: deps ## the tests that need no other program
-	cargo test --workspace --exclude lifeboat-e2e --exclude lifeboat-testbed --locked --lib --bins
+unit: ## unit and component tests
+	@hack/test.sh quick unit
 
 .PHONY: model
 model: deps ## the restore protocol explored beyond the default bounds (about 40 minutes of two cores, 1 GiB; docs/restore-protocol.md)
-	nice -n 10 cargo test -p lifeboat-protocol --locked --test beyond -- --ignored --nocapture --test-threads=1
+	nice -n 10 hack/nextest.sh run --test beyond --run-ignored only --no-capture
 
 # The build script alone would not hear of a new commit.
 dist bench: export LIFEBOAT_GIT_COMMIT := $(shell git rev-parse --short=12 HEAD 2> /dev/null)
 
-DIST_PACKAGES ?= lifeboat-operator lifeboat-agent lifeboat-plugin
+DIST_PACKAGES := lifeboat-operator lifeboat-agent lifeboat-plugin
 
 .PHONY: dist
 dist: deps ## static binaries, with the commit in their version
@@ -86,7 +89,7 @@ release-test: tools release ## installs from the files of `make release`, throug
 .PHONY: cargo-install-test
 cargo-install-test: tools ## `cargo install --git` of the last commit; what it installs backs up and recovers a namespace
 	cargo install --locked --git file://$(CURDIR) --profile $(PROFILE) --target-dir target/installing --root target/installed --force $(DIST_PACKAGES)
-	LIFEBOAT_BIN_DIR=$(abspath target/installed/bin) hack/process-tier.sh scheduled_backup recover_namespace
+	LIFEBOAT_BIN_DIR=$(abspath target/installed/bin) hack/scenario.sh scheduled_backup:: recover_namespace::
 
 .PHONY: arm64-test
 arm64-test: tools ## builds programs and images for arm64, and backs up with them under emulation
@@ -98,28 +101,26 @@ publish: release-programs ## images and charts into a registry of yours: REGISTR
 	@hack/release.sh charts
 	@LIFEBOAT_REGISTRY=$(REGISTRY) hack/release.sh publish
 
-.PHONY: e2e
-e2e: tools $(if $(filter $(DIST),$(BIN_DIR)),dist) ## tests against the real components (process tier)
-	LIFEBOAT_BIN_DIR=$(abspath $(BIN_DIR)) hack/process-tier.sh
+.PHONY: test
+test: ## lints, unit tests, and one real run of each thing that users rely on; SUITES="unit …" runs some
+	@hack/test.sh quick $(SUITES)
 
-.PHONY: e2e-masters
-e2e-masters: tools $(if $(filter $(DIST),$(BIN_DIR)),dist) ## the tools on a master with each of etcd 3.5, 3.6 and 3.7 (long; `make e2e` runs each test with one)
-	for line in 3.5 3.6 3.7; do \
-	  LIFEBOAT_ETCD_LINE=$$line LIFEBOAT_BIN_DIR=$(abspath $(BIN_DIR)) hack/process-tier.sh masters_restore masters_reinitialize masters_killed masters_by_hand masters_kublr masters_apart masters_coordinated restore_by_object || exit 1; \
-	done
+.PHONY: test-all
+test-all: ## all other suites, except those that have passed on this code; takes SUITES, SHARD=1/4 and KUBERNETES=1.32
+	@hack/test.sh all $(if $(SHARD),--shard $(SHARD)) $(SUITES)
+
+.PHONY: test-status
+test-status: ## the commit on which each suite of test-all last passed
+	@hack/test.sh status
+
+.PHONY: scenario
+scenario: tools ## the process-tier tests whose names contain NAME, on the development build
+	@$(if $(NAME),hack/scenario.sh $(NAME),$(error name a test or a module of e2e/tests/e2e: make scenario NAME=retention::))
 
 .PHONY: restore-matrix
-restore-matrix: tools $(if $(filter $(DIST),$(BIN_DIR)),dist) ## restores with something going wrong at every step (about 50 minutes); writes docs/verification.md
-	for rows in whole peculiar; do \
-	  LIFEBOAT_MATRIX=$$rows LIFEBOAT_BIN_DIR=$(abspath $(BIN_DIR)) hack/process-tier.sh restore_matrix || exit 1; \
-	done
-
-.PHONY: cases
-cases: tools $(if $(filter $(DIST),$(BIN_DIR)),dist) ## masters, files and settings as people have them, each put to the product on real components (e2e/tests/e2e/cases_*.rs)
-	@hack/stores.sh install
-	@hack/older-kubernetes.sh
-	@hack/released.sh
-	LIFEBOAT_BIN_DIR=$(abspath $(BIN_DIR)) hack/process-tier.sh $(patsubst e2e/tests/%.rs,%,$(wildcard e2e/tests/e2e/cases_*.rs))
+restore-matrix: ## restores with a fault at every step; writes docs/verification.md
+	@hack/test.sh all --again matrix
+	@hack/verification.sh page
 
 .PHONY: examples
 examples: tools ## install.yaml and each file of examples/ applied to a real API server
@@ -134,14 +135,6 @@ argocd: deps ## the health and the action that examples/gitops/argocd-cm.yaml gi
 .PHONY: stores
 stores: tools ## MinIO, SeaweedFS, Garage, Ceph and the emulators of Azure and Google Cloud put to the conformance suite and to a backup; writes docs/reference/stores.md
 	@hack/stores.sh
-
-.PHONY: comparisons
-comparisons: tools ## 200 backups compared with the members on each line of etcd, while they write and compact: no false alarm
-	LIFEBOAT_COMPARISONS=200 cargo test --workspace --exclude lifeboat-e2e --exclude lifeboat-testbed --locked --lib writes_and_compactions_are_never_taken_for_divergence
-
-.PHONY: test
-test: ## lints, unit tests, storage against a real S3 server, most of the process tier, a restore on real masters; prints totals
-	@hack/test.sh
 
 .PHONY: bench
 bench: tools dist ## Lifeboat beside the stock tools, medians of one run (about 50 minutes); BENCH_ARGS="--help" says more

@@ -29,5 +29,5 @@ for program in lifeboat lifeboat-operator kubectl-lifeboat; do
   chmod +x "$work/bin/$program"
   "$work/bin/$program" --version
 done
-[ $# -gt 0 ] || set -- hack/process-tier.sh encrypted_backup
+[ $# -gt 0 ] || set -- hack/scenario.sh encrypted_backup::
 LIFEBOAT_BIN_DIR=$work/bin "$@"

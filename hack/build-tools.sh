@@ -1,58 +1,61 @@
 #!/usr/bin/env bash
 # Builds the real components that tests run against, from the Go modules pinned in e2e/testbed/tools.
 #
-#   hack/build-tools.sh [--quick] [MODULE…]     default: all of them
+#   hack/build-tools.sh [MODULE…]     default: all that tests need
+#   hack/build-tools.sh --newest      prints the newest minor version of Kubernetes that is pinned
 #
 # Each module's binaries go to target/testbed/store/<module>-<hash of go.mod and go.sum>/ and are built once;
 # links in target/testbed/bin point at the current ones. The binaries of an etcd line are also found as
 # target/testbed/bin/<line>/etcd, so that several lines stand side by side. Runs may overlap: a lock per module.
-# Where micromamba is installed, Helm of the pinned version comes ready-made from conda-forge. With --quick so does Kubernetes, unless it
-# is built already: that saves twenty minutes of a processor, and gives an older version than the pinned one.
+# Where micromamba is installed, Helm of the pinned version comes ready-made from conda-forge.
 #
-# LIFEBOAT_GCFLAGS    flags of Go's compiler; only with a LIFEBOAT_TESTBED of their own
+# LIFEBOAT_KUBERNETES    the minor version that the module `kubernetes` stands for: 1.32 or 1.34 from conda-forge, or one that is
+#                        compiled, which takes twenty minutes of a processor. Default: 1.34, or 1.35 without micromamba
 set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd)
 tools=$root/e2e/testbed/tools
 out=${LIFEBOAT_TESTBED:-$root/target/testbed}
 mkdir -p "$out/store" "$out/bin"
-quick=no
-if [ "${1:-}" = --quick ]; then quick=yes; shift; fi
-# The newest of conda-forge.
-ready_made_kubernetes=1.34.3
+# The newest patch releases that conda-forge has of these versions.
+declare -A ready_made=([kubernetes-1.32]=1.32.3 [kubernetes-1.34]=1.34.3)
+if command -v micromamba > /dev/null; then kubernetes=1.34; else kubernetes=1.35; fi
+kubernetes=kubernetes-${LIFEBOAT_KUBERNETES:-$kubernetes}
 
+# kube_stamp MODULE: the linker flags that give Kubernetes its version.
 kube_stamp() {
-  local v=v1.35.4 p
+  local v p
+  v=$(sed -n 's|^[[:space:]]*k8s.io/kubernetes \(v[^ ]*\).*|\1|p' "$tools/$1/go.mod")
   for p in k8s.io/component-base/version k8s.io/client-go/pkg/version; do
-    printf -- '-X %s.gitVersion=%s -X %s.gitMajor=1 -X %s.gitMinor=35 -X %s.gitTreeState=clean ' "$p" "$v" "$p" "$p" "$p"
+    printf -- '-X %s.gitVersion=%s -X %s.gitMajor=1 -X %s.gitMinor=%s -X %s.gitTreeState=clean ' "$p" "$v" "$p" "$p" "${1##*.}" "$p"
   done
 }
 
 # fetch MODULE DIRECTORY: its tools, ready-made. Fails where they are not to be had.
 fetch() {
-  local packages programs work=$2/.conda fetched=0
+  local packages programs work=$2/.conda status=0
   command -v micromamba > /dev/null || return 1
   case $1 in
     helm)
       packages=("kubernetes-helm==$(sed -n 's|^[[:space:]]*helm.sh/helm/v4 v\([^ ]*\).*|\1|p' "$tools/helm/go.mod")")
       programs=(helm) ;;
-    kubernetes)
-      packages=(kubernetes-{server,node,client}"==$ready_made_kubernetes")
+    kubernetes-*)
+      packages=(kubernetes-{server,node,client}"==${ready_made[$1]}")
       programs=(kube-apiserver kube-controller-manager kube-scheduler kubeadm kubectl kubelet) ;;
   esac
   # Not as they are unpacked: Lifeboat opens backups with no program that others than root may change.
-  "$root/hack/conda-forge.sh" "$work" --no-deps "${packages[@]}" && install -m 0755 -t "$2" "${programs[@]/#/$work/bin/}" || fetched=1
+  "$root/hack/conda-forge.sh" "$work" --no-deps "${packages[@]}" && install -m 0755 -t "$2" "${programs[@]/#/$work/bin/}" || status=1
   rm -rf "$work"
-  return $fetched
+  return $status
 }
 
 # compile MODULE DIRECTORY: all of its tools at once. A linker keeps one processor busy, and the others go on with what is left.
 compile() {
   local ldflags="-s -w"
   echo "building $1 (once; kept in ${out#"$root"/})" >&2
-  [ "$1" != kubernetes ] || ldflags="$ldflags $(kube_stamp)"
+  [[ $1 != kubernetes-* ]] || ldflags="$ldflags $(kube_stamp "$1")"
   # A quarter of the compiler's time would go into collecting its garbage, and into debug information that the linker drops.
   (cd "$tools/$1" && CGO_ENABLED=0 GOFLAGS=-mod=readonly GOGC=400 GOMEMLIMIT=3GiB go build -trimpath -buildvcs=false \
-    -gcflags "all=-dwarf=false ${LIFEBOAT_GCFLAGS:-}" -ldflags "$ldflags" -o "$2/" tool) || return
+    -gcflags "all=-dwarf=false" -ldflags "$ldflags" -o "$2/" tool) || return
   # Go names etcd after its package, server/v3.
   [ ! -e "$2/server" ] || mv "$2/server" "$2/etcd"
 }
@@ -68,16 +71,16 @@ store() {
 
 # build_one MODULE: puts every tool of the module's go.mod into the store, unless it is there already.
 build_one() {
-  local module=$1 dir=$tools/$1 key dest older=$out/store/kubernetes-$ready_made_kubernetes
-  key=$(cat "$dir/go.mod" "$dir/go.sum" "$0" | sha256sum | cut -c1-16)
-  dest=$out/store/$module-$key
+  local module=$1 dir=$tools/$1 dest
   exec 9>"$out/store/.$module.lock"
   flock 9
-  if [ "$module" = kubernetes ] && [ $quick = yes ] && [ ! -e "$dest/.complete" ] && store fetch kubernetes "$older"; then
-    echo "Kubernetes $ready_made_kubernetes from conda-forge; \`make tools\` builds the pinned version" >&2
-    dest=$older
-  elif [ "$module" != helm ] || ! store fetch helm "$dest"; then
-    store compile "$module" "$dest"
+  if [ -n "${ready_made[$module]:-}" ]; then
+    dest=$out/store/kubernetes-${ready_made[$module]}
+    store fetch "$module" "$dest" ||
+      { echo "$module comes from conda-forge, which needs micromamba; LIFEBOAT_KUBERNETES=1.35 compiles Kubernetes instead" >&2; exit 1; }
+  else
+    dest=$out/store/$module-$(cat "$dir/go.mod" "$dir/go.sum" "$0" | sha256sum | cut -c1-16)
+    if [ "$module" != helm ] || ! store fetch helm "$dest"; then store compile "$module" "$dest"; fi
   fi
   exec 9>&-
   local f target
@@ -87,8 +90,14 @@ build_one() {
   if [ "$module" = etcd-3.6 ]; then for f in "$dest"/*; do ln -sfn "$f" "$out/bin/$(basename "$f")"; done; fi
 }
 
+if [ "${1:-}" = --newest ]; then
+  pinned=("$tools"/kubernetes-*)
+  echo "${pinned[-1]##*-}"
+  exit
+fi
 [ $# -gt 0 ] || set -- versitygw etcd-3.6 kubernetes helm etcd-3.5 etcd-3.7
 for m in "$@"; do
-  [ -f "$tools/$m/go.mod" ] || { echo "no such module: $m (have: $(ls "$tools" | tr '\n' ' '))" >&2; exit 2; }
+  [ "$m" != kubernetes ] || m=$kubernetes
+  [ -f "$tools/$m/go.mod" ] || [ -n "${ready_made[$m]:-}" ] || { echo "no such module: $m (have: $(ls "$tools" | tr '\n' ' ')${!ready_made[*]})" >&2; exit 2; }
   build_one "$m"
 done

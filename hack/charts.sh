@@ -7,8 +7,6 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 helm=${LIFEBOAT_TESTBED:-$PWD/target/testbed}/bin/helm
-# The charts of before, for those who upgrade.
-released=$(hack/project.sh released)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 schema=charts/lifeboat-backups/values.schema.json
@@ -218,7 +216,8 @@ workloads() {
 }
 # objects FILE: kind and name of each.
 objects() { awk '/^kind: / {kind = $2; name = ""} /^  name: / && name == "" {name = $2; print kind "/" name}' "$1" | sort; }
-if git cat-file -e "$released:charts/lifeboat" 2> /dev/null; then
+for released in $(hack/project.sh releases); do
+  rm -rf "$work/released" "$work/reused"
   mkdir "$work/released"
   git archive "$released" charts | tar --extract --directory "$work/released"
   before=$work/released/charts/lifeboat
@@ -240,9 +239,7 @@ if git cat-file -e "$released:charts/lifeboat" 2> /dev/null; then
   "$helm" template backups "$work/released/charts/lifeboat-backups" --values "$work/released/charts/lifeboat-backups/ci/s3.yaml" | grep -v helm.sh/chart > "$work/before"
   render default lifeboat-backups --values "$work/released/charts/lifeboat-backups/ci/s3.yaml" | sed 's/instance: lifeboat$/instance: backups/' | grep -v helm.sh/chart | diff "$work/before" - ||
     die "an upgrade of lifeboat-backups changes objects"
-else
-  echo "charts: upgrades from $released are left out, the history here does not reach that far"
-fi
+done
 
 # A typo is refused, and so is what could not work.
 refuses lifeboat "additional properties 'replica' not allowed" --set operator.replica=3

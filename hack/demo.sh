@@ -2,7 +2,7 @@
 # The demo: `hack/demo.sh up` makes what is missing, brings up a real control plane with Lifeboat and leaves it running; `hack/demo.sh down`
 # ends it. Called by `make demo` and `make demo-down`.
 #
-# BIN_DIR    programs that are built already, such as target/debug; default: builds what the demo needs and nothing else
+# BIN_DIR    programs that are built already, such as those of `make dist`; default: builds target/debug
 set -euo pipefail
 cd "$(dirname "$0")/.."
 demo=$PWD/target/demo
@@ -27,61 +27,27 @@ down() {
 
 say() { printf '\n[%s] %s\n' "$(date +%T)" "$*"; }
 
-# minutes WORK: how long so many minutes of one processor take here, in words.
-minutes() { echo "about $((($1 + $(nproc) - 1) / $(nproc))) minutes on $(nproc) processors"; }
-
-# Whether all that the demo runs besides Lifeboat is in a directory.
-has_components() {
-  local program
-  for program in kube-apiserver kube-controller-manager kubeadm kubectl helm versitygw 3.6/etcd; do [ -x "$1/bin/$program" ] || return 1; done
-}
-
-# Kubernetes, etcd, Helm and an S3 server: those that tests have built, else ready-made as far as they are to be had. What is left to
-# compile is in `missing`.
-prepare_components() {
-  missing=()
-  export LIFEBOAT_TESTBED=$PWD/target/testbed
-  ! has_components "$LIFEBOAT_TESTBED" || return 0
-  if ! command -v micromamba > /dev/null; then
-    say "Kubernetes, etcd, Helm and an S3 server have to be compiled: $(minutes 14). With micromamba installed Kubernetes and Helm come ready-made."
-    missing=(versitygw etcd-3.6 kubernetes helm)
-    return
-  fi
-  LIFEBOAT_TESTBED=$PWD/target/demo-components
-  ! has_components "$LIFEBOAT_TESTBED" || return 0
-  say "Fetching Kubernetes and Helm from conda-forge"
-  hack/build-tools.sh --quick kubernetes helm
-  missing=(etcd-3.6 versitygw)
-  # Not optimised, which compiles sooner: no test and no benchmark uses these.
-  export LIFEBOAT_GCFLAGS="-N -l"
-}
-
 up() {
   [ "$(id -u)" = 0 ] || { echo "the demo makes network namespaces: run it as root" >&2; exit 1; }
   if running; then echo "a demo is running already; end it with: make demo-down" >&2; exit 1; fi
   rm -rf "$demo"
-  local bin_dir=$PWD/target/demo-programs
-  [ -z "${BIN_DIR:-}" ] || bin_dir=$(realpath "$BIN_DIR")
-  [ -x "$bin_dir/lifeboat-demo" ] || echo "The first time this takes $(minutes 16), afterwards seconds."
+  local bin_dir log=$PWD/target/demo-components.log
+  bin_dir=$(realpath --canonicalize-missing "${BIN_DIR:-target/debug}")
+  export LIFEBOAT_TESTBED=$PWD/target/testbed
+  [ -x "$bin_dir/lifeboat-demo" ] || echo "The first time, this takes about ten minutes on two processors; afterwards, seconds."
+  command -v micromamba > /dev/null || echo "Without micromamba, Kubernetes and Helm are compiled once, which takes about a quarter of an hour more."
   hack/install-deps.sh
-  prepare_components
-  # At once: while one compiler downloads or links, the other has the processors.
   mkdir -p target
-  local log=$PWD/target/demo-components.log compiler=
-  if [ ${#missing[@]} -gt 0 ]; then
-    say "Compiling ${missing[*]} in the background; see $log"
-    hack/build-tools.sh "${missing[@]}" > "$log" 2>&1 &
-    compiler=$!
-  fi
+  # Side by side: while one compiler downloads or links, the other has the processors.
+  say "Preparing Kubernetes, etcd, Helm and an S3 server in the background; see $log"
+  hack/build-tools.sh kubernetes helm etcd-3.6 versitygw > "$log" 2>&1 &
+  local components=$!
   if [ -z "${BIN_DIR:-}" ]; then
-    [ -x "$bin_dir/lifeboat-demo" ] || say "Compiling Lifeboat"
-    cargo build --locked --profile demo-programs --package lifeboat-agent --package lifeboat-operator --package lifeboat-plugin \
-      --package lifeboat-e2e --bins
+    say "Compiling Lifeboat"
+    # Selecting examples gives the dependencies the features that tests need, so `make test` does not compile them again.
+    cargo build --locked --workspace --bins --examples
   fi
-  if [ -n "$compiler" ] && ! wait "$compiler"; then
-    tail -40 "$log" >&2
-    exit 1
-  fi
+  wait "$components" || { tail -40 "$log" >&2; exit 1; }
   say "Starting"
   mkdir -p "$demo"
   : > "$demo/log"
@@ -90,7 +56,8 @@ up() {
   # Until it has become that program.
   until running || ! kill -0 $! 2> /dev/null; do sleep 0.1; done
   local shown=0 lines
-  for _ in $(seq 1800); do
+  # No limit here: the demo exits by itself when its start makes no more progress.
+  while true; do
     lines=$(wc -l < "$demo/log")
     if [ "$lines" -gt "$shown" ]; then tail -n +$((shown + 1)) "$demo/log" | grep -E '^[a-z]' || true; shown=$lines; fi
     [ -e "$demo/ready" ] && break
@@ -101,7 +68,6 @@ up() {
     fi
     sleep 0.1
   done
-  [ -e "$demo/ready" ] || { echo "the demo is not up after three minutes; see $demo/log" >&2; exit 1; }
   cat <<TEXT
 
 A control plane with three etcd members and an S3 server is running, and Lifeboat backs it up every minute.

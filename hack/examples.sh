@@ -7,8 +7,6 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 tools=${LIFEBOAT_TESTBED:-$PWD/target/testbed}/bin
-# The charts of before.
-released=$(hack/project.sh released)
 work=$(mktemp -d)
 trap 'end_api_server; rm -rf "$work"' EXIT
 
@@ -61,15 +59,17 @@ for values in charts/lifeboat/ci/*.yaml; do
   apply --dry-run=server --filename "$work/rendered.yaml"
 done
 # An upgrade as the manual says it, on a release that has values of its own.
-if git cat-file -e "$released:charts/lifeboat" 2> /dev/null; then
+helm() { "$tools/helm" "$@" --namespace upgraded > "$work/said" 2>&1 || die "helm $1: $(cat "$work/said")"; }
+for released in $(hack/project.sh releases); do
+  rm -rf "$work/charts"
   git archive "$released" charts | tar --extract --directory "$work"
-  helm() { "$tools/helm" "$@" --namespace upgraded > "$work/said" 2>&1 || die "helm $1: $(cat "$work/said")"; }
-  # The release does not know this kind: the upgrade must bring it.
+  # Release 0.1.0 does not know this kind: the upgrade must bring it.
   "$tools/kubectl" delete crd etcdrecoveries.etcd.lifeboat.dev > /dev/null
   helm install lifeboat "$work/charts/lifeboat" --create-namespace --take-ownership --force-conflicts --set userRoles.create=false,operator.replicas=3,log.level=debug
   helm upgrade lifeboat charts/lifeboat --reset-then-reuse-values
   said=$("$tools/kubectl" --namespace upgraded get deployment lifeboat-operator --output jsonpath='{.spec.replicas} {.spec.template.spec.containers[0].env[*].value}')
   [[ $said == "3 "*debug* ]] || die "an upgrade loses values: $said"
   helm upgrade lifeboat charts/lifeboat --reuse-values
-fi
+  helm uninstall lifeboat
+done
 echo "examples: install.yaml applies in one go, and so do $seen examples and the charts"

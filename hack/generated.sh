@@ -7,8 +7,8 @@ tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
 hack/project.sh
 mkdir "$tmp/crds" "$tmp/reference"
-# Built with everything else, so that what it depends on is not compiled once more with other features.
-cargo build -q --workspace --all-targets --locked
+# Selecting examples gives the dependencies the features that tests need, so they are not compiled again.
+cargo build -q --workspace --bin crdgen --examples --locked
 "${CARGO_TARGET_DIR:-target}/debug/crdgen" "$tmp/crds" "$tmp/reference"
 # Pages written by hand stand beside the generated ones in docs/reference.
 current=yes

@@ -17,5 +17,8 @@ done
 sudo=()
 [ "$(id -u)" = 0 ] || sudo=(sudo)
 export DEBIAN_FRONTEND=noninteractive
+# Scripts that run side by side may both need packages, and apt refuses to run twice.
+exec 9< "$0"
+flock 9
 "${sudo[@]}" apt-get update -qq
 "${sudo[@]}" apt-get install -y -qq --no-install-recommends "${missing[@]}"

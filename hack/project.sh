@@ -2,7 +2,7 @@
 # Version, public address and image registry of the project. Cargo.toml says them; charts, README and manuals repeat them.
 #
 #   hack/project.sh version|repository|registry    prints one of them
-#   hack/project.sh released                       prints the commit of the last release, from which people upgrade
+#   hack/project.sh releases                       prints the commits of the releases from which people upgrade, oldest first
 #   hack/project.sh                                checks that the charts say the same
 #   hack/project.sh --write                        carries them to every file that says what the charts said until now
 set -euo pipefail
@@ -14,7 +14,7 @@ version=$(from_cargo workspace.package version)
 repository=$(from_cargo workspace.package repository)
 registry=$(from_cargo workspace.metadata.lifeboat registry)
 
-released=49af19c
+releases=(49af19c 20bbcf83)
 
 # What the charts say; the other files follow them.
 charted_version=$(sed -n 's/^version: //p' charts/lifeboat/Chart.yaml)
@@ -45,7 +45,8 @@ write() {
 }
 
 case ${1:-} in
-  version | repository | registry | released) echo "${!1}" ;;
+  version | repository | registry) echo "${!1}" ;;
+  releases) printf '%s\n' "${releases[@]}" ;;
   --write) write ;;
   "")
     if [ "$charted_version $charted_repository $charted_registry" != "$version $repository $registry" ]; then

@@ -52,5 +52,5 @@ apply --server-side --force-conflicts --filename "$dist/install.yaml"
 end_api_server
 bed=
 
-LIFEBOAT_BIN_DIR=$work/programs hack/process-tier.sh scheduled_backup > "$work/said" 2>&1 || die "no backup: $(cat "$work/said")"
+LIFEBOAT_BIN_DIR=$work/programs hack/scenario.sh scheduled_backup:: > "$work/said" 2>&1 || die "no backup: $(cat "$work/said")"
 echo "release: images, charts and install.yaml install, and what is in the images backs up"

@@ -39,4 +39,4 @@ hack/clouds.sh
 
 cargo build --workspace --all-targets --locked
 LIFEBOAT_BIN_DIR=$PWD/target/debug LIFEBOAT_STORES_TABLE=$PWD/docs/reference/stores.md \
-  cargo test --workspace --locked --test stores -- --ignored --nocapture
+  hack/nextest.sh run --test stores --run-ignored only --no-capture

@@ -1,88 +1,117 @@
 #!/usr/bin/env bash
-# What decides whether a change is taken, in the order that fails fastest, with totals at the end. Called by `make test`.
+# Runs the suites of e2e/suites.txt. Called by `make test`, `make test-all` and `make test-status`; docs/testing.md explains the levels.
+#
+#   hack/test.sh quick [OPTION…] [SUITE…]   the suites of `make test`
+#   hack/test.sh all [OPTION…] [SUITE…]     the other suites, except those that have already passed on this code
+#       --again        also those that have passed
+#       --shard I/N    only every Nth suite, starting with the Ith
+#       --release      like --again, and a suite that cannot run on this machine fails the run
+#   hack/test.sh status                     where each suite last passed; fails if one is outdated
+#   hack/test.sh check                      fails if a test belongs to no suite
+#
+# LIFEBOAT_KUBERNETES    minor version of Kubernetes (hack/build-tools.sh). `all` and `status` default to the newest
 set -uo pipefail
-cd "$(dirname "$0")/.."
-log=$(mktemp)
-# shellcheck disable=SC2046 # a word a job
-trap 'kill $(jobs -p) 2> /dev/null; rm -f "$log" "$log.dist"' EXIT
-failed_stages=()
-start=$SECONDS
+cd "$(dirname "$0")/.." || exit 2
+. hack/test/suites.sh
+. hack/test/needs.sh
+. hack/test/record.sh
 
-# stage NAME COMMAND…: runs a command, keeps its output for the totals, remembers whether it failed.
-stage() {
-  local name=$1 began=$SECONDS
-  shift
-  echo "== $name"
-  if "$@" 2>&1 | tee -a "$log"; then
-    echo "== $name: ok, $((SECONDS - began)) s"
-  else
-    echo "== $name: FAILED, $((SECONDS - began)) s"
-    failed_stages+=("$name")
+usage() { sed -n 's/^#   //p' "$0" >&2; exit 2; }
+
+passed=0 failed=0 skipped=0
+results=()
+
+# report SUITE RESULT
+report() {
+  echo "== $1: $2"
+  results+=("$(printf '%-20s %s' "$1" "$2")")
+}
+
+# count LOG STATUS: adds a suite to the totals. A suite of nextest counts by its tests, any other as one.
+count() {
+  local good bad
+  read -r good bad < <(awk '/^ +Summary \[/ {
+      for (i = 1; i < NF; i++) { if ($(i + 1) ~ /^passed/) good += $i; if ($(i + 1) ~ /^(failed|timed)/) bad += $i }
+    } END { print good + 0, bad + 0 }' "$1")
+  if [ "$2" = 0 ]; then ((good > 0)) || good=1; else ((bad > 0)) || bad=1; fi
+  passed=$((passed + good)) failed=$((failed + bad))
+}
+
+# execute SUITE: its command, within its time limit.
+execute() {
+  timeout --verbose --kill-after 30 "${minutes[$1]}m" bash -c "set -eo pipefail; . hack/test/commands.sh; ${commands[$1]}" < /dev/null &
+  # timeout has a process group of its own, which Ctrl-C does not reach.
+  trap 'kill $!; wait' INT TERM
+  wait $!
+}
+
+# run SUITE: fails unless the suite passed.
+run() {
+  local name=$1 log=target/test-logs/$1.log began status missing
+  missing=$(missing_for "${needs[$name]}")
+  if [ -n "$missing" ]; then
+    skipped=$((skipped + 1))
+    report "$name" "SKIPPED, it needs $missing"
     return 1
   fi
+  if ! prepare "${needs[$name]}"; then
+    failed=$((failed + 1))
+    report "$name" "FAILED, its preparation failed"
+    return 1
+  fi
+  echo "== $name"
+  began=$SECONDS
+  execute "$name" 2>&1 | tee --ignore-interrupts "$log"
+  status=$?
+  count "$log" $status
+  if [ $status != 0 ]; then
+    report "$name" "FAILED, $((SECONDS - began)) s; see $log"
+    return 1
+  fi
+  report "$name" "ok, $((SECONDS - began)) s"
+  [ "$level" != all ] || record_pass "$name" $((SECONDS - began))
 }
 
-# must NAME COMMAND…: as stage; without it nothing after it makes sense.
-must() {
-  stage "$@" || { echo "stopped: $1 failed" >&2; exit 1; }
+run_level() {
+  local again=no release=no shard=1/1 chosen=() name index=0
+  while [ $# -gt 0 ]; do
+    case $1 in
+      --again) again=yes ;;
+      --release) again=yes release=yes ;;
+      --shard) shard=${2:-}; shift ;;
+      -*) usage ;;
+      *) [ "${levels[$1]:-}" = "$level" ] || { echo "no suite $1 at this level; there are: $(suites_of "$level" | xargs)" >&2; exit 2; }
+         chosen+=("$1") ;;
+    esac
+    shift
+  done
+  if ! [[ $shard =~ ^([1-9][0-9]*)/([1-9][0-9]*)$ ]] || ((BASH_REMATCH[1] > BASH_REMATCH[2])); then usage; fi
+  [ ${#chosen[@]} -gt 0 ] || mapfile -t chosen < <(suites_of "$level")
+  mkdir -p target/test-logs
+  hack/install-deps.sh || exit 1
+  [ "$level" != all ] || start_recording
+  for name in "${chosen[@]}"; do
+    ((index++ % ${shard#*/} + 1 == ${shard%/*})) || continue
+    if [ "$level" = all ] && [ $again = no ] && is_current "$name"; then
+      report "$name" "not run, it has already passed on this code"
+    else
+      run "$name"
+    fi
+  done
+  printf '\n'
+  printf '%s\n' "${results[@]}"
+  printf '\ntook %s s\n%s passed, %s failed, %s skipped\n' "$SECONDS" "$passed" "$failed" "$skipped"
+  [ "$failed" = 0 ] && { [ $release = no ] || [ "$skipped" = 0 ]; }
 }
 
-must "system packages" hack/install-deps.sh
-# Static programs, which only the cluster tier installs. Until then the compiler has what everything else leaves of the processors.
-# Not optimised: that would take a quarter of an hour more. `make cluster-test` installs the very build that ships.
-static_programs=$PWD/target/$(uname -m)-unknown-linux-gnu/demo-programs
-nice -n 19 make -s dist PROFILE=demo-programs DIST_PACKAGES="lifeboat-operator lifeboat-agent" > "$log.dist" 2>&1 &
-dist=$!
-must "real components" hack/build-tools.sh --quick
-stage "formatting" cargo fmt --all -- --check
-stage "lints" cargo clippy --workspace --all-targets --locked -- -D warnings
-stage "generated files are current" hack/generated.sh
-stage "charts" hack/charts.sh
-stage "Argo CD" hack/argocd.sh
-workflows() { hack/build-tools.sh actionlint && "${LIFEBOAT_TESTBED:-target/testbed}/bin/actionlint"; }
-stage "workflows" workflows
-# Not among the packages of the toolchain, and minutes to build: where somebody has it, it is asked.
-if command -v cargo-deny > /dev/null; then
-  stage "licences and sources of dependencies" make -s deny
-else
-  echo "== licences and sources of dependencies: left out, cargo-deny is not installed (cargo install cargo-deny --locked)"
-fi
-echo "== advisories on dependencies: left out, only GitHub's workflow has their database"
-has_cluster_tier() { [ -d /sys/fs/cgroup/memory ] && [ "$(id -u)" = 0 ]; }
-# Unit tests leave a third of the processors idle. Should this fail, the cluster tier does it again and says why.
-if has_cluster_tier; then nice -n 19 hack/cluster/parts.sh > /dev/null 2>&1 & fi
-# Everything but the process tier, the S3 conformance suite against a real server included.
-stage "unit and component tests" cargo test --workspace --exclude lifeboat-e2e --exclude lifeboat-testbed --lib --bins --test '*' --locked --no-fail-fast
-
-stage "examples" hack/examples.sh
-
-# The process tier runs on the programs that are there already. These suites take longer than all others together, and do not fit in.
-left_out=(faults sick_etcd sick_store slow_store situations catalog ownership restore_of_another masters_kublr masters_by_hand masters_apart)
-stage "process tier" env LIFEBOAT_BIN_DIR="$PWD/target/debug" LIFEBOAT_LANES=3 LIFEBOAT_LEFT_OUT="${left_out[*]}" hack/process-tier.sh
-wait "$dist"
-built=$?
-static_binaries() { cat "$log.dist"; return "$built"; }
-must "static binaries" static_binaries
-export LIFEBOAT_BIN_DIR=$static_programs
-stage "image archives are reproducible" hack/images.sh --check
-# Lifeboat installed on three masters of kubeadm, its first scheduled backup, and a whole restore; `make cluster-test` has the rest.
-cluster_tier() {
-  hack/images.sh > /dev/null && hack/cluster.sh test restore && return
-  local ended=$?
-  # One that went well was ended already; one that did not is left for people to look into, and here nobody does.
-  hack/cluster.sh down
-  return $ended
-}
-if has_cluster_tier; then
-  stage "cluster tier" cluster_tier
-else
-  echo "== cluster tier: left out, it needs root and the controllers of cgroup v1 (docs/testing.md)"
-fi
-
-# cargo test prints one line a test program: "test result: ok. 12 passed; 0 failed; 1 ignored; …"
-totals=$(awk '/^test result:/ {for (i = 1; i <= NF; i++) {if ($(i+1) ~ /^passed/) p += $i; if ($(i+1) ~ /^failed/) f += $i; if ($(i+1) ~ /^ignored/) s += $i}} END {printf "%d passed, %d failed, %d skipped", p, f, s}' "$log")
-echo
-echo "took $((SECONDS - start)) s"
-[ ${#failed_stages[@]} -eq 0 ] || printf 'failed stage: %s\n' "${failed_stages[@]}"
-echo "$totals"
-[ ${#failed_stages[@]} -eq 0 ]
+trap 'exit 130' INT TERM
+level=${1:-}
+case $level in
+  all | status) export LIFEBOAT_KUBERNETES=${LIFEBOAT_KUBERNETES:-$(hack/build-tools.sh --newest)} ;;
+esac
+case $level in
+  quick | all) run_level "${@:2}" ;;
+  status) print_status ;;
+  check) exec hack/test/check.sh ;;
+  *) usage ;;
+esac

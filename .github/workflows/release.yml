@@ -8,6 +8,14 @@ on:
 permissions: {contents: read}
 
 jobs:
+  test:
+    uses: ./.github/workflows/suites.yml
+    with: {command: hack/test.sh quick --release, cache: quick}
+
+  test-all:
+    uses: ./.github/workflows/test-all.yml
+    with: {release: true}
+
   # The images and what they hold, each on a machine of its kind.
   linux:
     strategy:
@@ -38,7 +46,7 @@ jobs:
         with: {name: "${{ matrix.runner }}", path: target/dist, if-no-files-found: error}
 
   publish:
-    needs: [linux, plugin]
+    needs: [test, test-all, linux, plugin]
     runs-on: ubuntu-24.04
     permissions:
       contents: write # the release

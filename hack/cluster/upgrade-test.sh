@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# From the last release, its chart and its programs, to today's, as the manual says it. Called by `make upgrade-test`.
+# From each release, its chart and its binaries, to today's, as the manual says it. Called by `make upgrade-test`.
 #
 #   upgrade-test.sh [PART…]    all parts or these, each on a cluster of its own
+#
+# RELEASES    the commits to start from; default: all of `hack/project.sh releases`
 . "$(dirname "$0")/restoring.sh"
-released=$root/target/released
 
 # A cluster that has never seen another Lifeboat than the release, with agents that may restore.
 install_release() {
@@ -54,14 +55,16 @@ while_a_schedule_runs() {
   k get etcdrec > /dev/null 2>&1 || fail "the new kind is missing"
   PAUSE=2 eventually 270 "two backups of the schedule after the upgrade began" good_runs 2
   [ "$(missed)" = "$was_missed" ] || fail "missed: $(status "etcdbs/$schedule" .missedRuns)"
-  [ -z "$(status "etcdbs/$schedule" ".conditions[?(@.type=='Rebuildable')]")" ] || fail "the masters' keys are read unasked"
+  # New installations of later releases read them from the start.
+  [ "$release" != 49af19c ] || [ -z "$(status "etcdbs/$schedule" ".conditions[?(@.type=='Rebuildable')]")" ] ||
+    fail "the masters' keys are read unasked"
 
   within master-0 sh -c "/opt/lifeboat/bin/lifeboat backup verify $(status "etcdb/$name" .backupId) \
     --location /var/lib/lifeboat/locations/store/location.yaml" > /dev/null || fail "an archive of the release does not verify"
   for machine in "${machines[@]}"; do
     kept_databases() { within "$machine" find /var/lib/etcd/lifeboat -name db; }
     said=$(within "$machine" /opt/lifeboat/bin/lifeboat restore status)
-    [[ $(kept_databases) == */new/* && $said == */new* ]] || fail "the release's old data is not listed on $machine: $said"
+    [[ $(kept_databases) == */$old_data/* && $said == */$old_data* ]] || fail "the release's old data is not listed on $machine: $said"
     said=$(within "$machine" /opt/lifeboat/bin/lifeboat restore cleanup | sed -n 's/^restore \([^:]*\):.*/\1/p')
     within "$machine" /opt/lifeboat/bin/lifeboat restore cleanup --restore "$said" > /dev/null || fail "no cleanup on $machine"
     [ -z "$(kept_databases)" ] || fail "old data stays on $machine"
@@ -89,14 +92,14 @@ while_a_restore_runs() {
 
 # The release's executor has put the member's data aside and stands still. Today's takes its place, in its directory.
 while_a_member_rejoins() {
-  local runs=$disks/master-1/etcd/lifeboat/member
+  local runs=$disks/master-1/etcd/lifeboat/$member_runs
   name=$(unique member)
   sees master-1 master-0
   # kubeadm points a master's kubelet at its own API server, which will be away: no pod of master-1 could be replaced.
   within master-1 sed -i 's|server: .*|server: https://control-plane:6443|' /etc/kubernetes/kubelet.conf
   ask_for_member "$name" master-1
   approve "$name"
-  is_aside() { compgen -G "$runs/*/old/member"; }
+  is_aside() { compgen -G "$runs/old/member"; }
   PAUSE=0.05 eventually 120 "the release to put the old data aside" is_aside
   within master-1 systemctl kill --signal=STOP lifeboat-member
   within master-1 systemctl restart kubelet
@@ -111,5 +114,14 @@ while_a_member_rejoins() {
 
 chosen=("$@")
 [ $# -gt 0 ] || chosen=(while_a_schedule_runs while_a_restore_runs while_a_member_rejoins)
-run_parts install_release "${chosen[@]}"
+for release in ${RELEASES:-$("$root/hack/project.sh" releases)}; do
+  echo "== from $release"
+  released=$root/target/released/$release
+  # Where the release keeps the data that a restore replaced, and the files of a member repair.
+  case $release in
+    49af19c) old_data=new member_runs='member/*' ;;
+    *) old_data=old member_runs='member-*' ;;
+  esac
+  run_parts install_release "${chosen[@]}"
+done
 "$here/../cluster.sh" down
