@@ -1,7 +1,7 @@
 # The images for those who build with a container engine. `make images` makes the same ones, file for file, without one.
 #
-#   docker build --target operator --build-arg COMMIT=$(git rev-parse --short=12 HEAD) -t …/lifeboat-operator:0.2.0 .
-#   docker build --target agent    --build-arg COMMIT=$(git rev-parse --short=12 HEAD) -t …/lifeboat-agent:0.2.0 .
+#   docker build --target operator --build-arg COMMIT=$(git rev-parse --short=12 HEAD) -t …/lifeboat-operator:0.3.0 .
+#   docker build --target agent    --build-arg COMMIT=$(git rev-parse --short=12 HEAD) -t …/lifeboat-agent:0.3.0 .
 
 # As rust-toolchain.toml; Debian 12 as everything else here.
 FROM rust:1.95.0-bookworm AS build

@@ -3,8 +3,8 @@ name: lifeboat
 description: Backs up the etcd of self-hosted Kubernetes control planes, and restores it - CRDs, operator, agents and admission policies.
 type: application
 # Version and addresses are those of Cargo.toml; `make gen` writes them.
-version: 0.2.0
-appVersion: "0.2.0"
+version: 0.3.0
+appVersion: "0.3.0"
 # Selectable fields of custom resources and the node's name in a pod's token, on which the agents' policy rests.
 kubeVersion: ">=1.32.0-0"
 keywords: [etcd, backup, restore, control-plane, disaster-recovery]

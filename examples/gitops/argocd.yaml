@@ -14,7 +14,7 @@ spec:
   source:
     repoURL: registry.example.org/lifeboat/charts
     chart: lifeboat
-    targetRevision: 0.2.0
+    targetRevision: 0.3.0
     helm:
       valuesObject:
         agent:
@@ -42,7 +42,7 @@ spec:
   source:
     repoURL: registry.example.org/lifeboat/charts
     chart: lifeboat-backups
-    targetRevision: 0.2.0
+    targetRevision: 0.3.0
     helm:
       valuesObject:
         locations:

@@ -28,7 +28,7 @@ spec:
   chart:
     spec:
       chart: lifeboat
-      version: 0.2.0
+      version: 0.3.0
       sourceRef:
         kind: HelmRepository
         name: lifeboat
@@ -50,7 +50,7 @@ spec:
   chart:
     spec:
       chart: lifeboat-backups
-      version: 0.2.0
+      version: 0.3.0
       sourceRef:
         kind: HelmRepository
         name: lifeboat
