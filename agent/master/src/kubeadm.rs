@@ -4,4 +4,6 @@
 pub mod files;
 pub mod keys;
 pub mod master;
+pub mod mounts;
 pub mod stored;
+pub mod stored_admission;

@@ -35,6 +35,12 @@ pub struct RebuildArguments {
     /// Where workers and people reach the API from now on. [default: where they did]
     #[arg(long, value_name = "HOST[:PORT]", value_parser = parse_endpoint)]
     pub(crate) endpoint: Option<String>,
+    /// An address that the old API server advertised and that must stay, because it is virtual. [default: detected]
+    #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
+    pub(crate) keep_address: Vec<IpAddr>,
+    /// An address of the old node, to be replaced by this machine's in the static pods. [default: detected]
+    #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
+    pub(crate) replace_address: Vec<IpAddr>,
     /// A snapshot of etcd, instead of a location.
     #[arg(long, requires = "pki")]
     pub(crate) file: Option<PathBuf>,
@@ -118,6 +124,14 @@ impl RebuildArguments {
             ("--node-name", self.node_name.as_ref().is_some_and(|name| *name != plan.machine.name)),
             ("--address", self.address.is_some_and(|address| address != plan.machine.address)),
             ("--endpoint", self.endpoint.as_ref().is_some_and(|endpoint| *endpoint != plan.endpoint)),
+            (
+                "--keep-address",
+                self.keep_address.iter().any(|address| plan.details.replaced_addresses.contains(address)),
+            ),
+            (
+                "--replace-address",
+                self.replace_address.iter().any(|address| plan.details.virtual_addresses.contains(address)),
+            ),
             ("--leave-location", self.leave_location && !leaves_locations),
         ];
         match differences.into_iter().find(|(_, differs)| *differs) {

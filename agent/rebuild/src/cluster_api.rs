@@ -2,21 +2,32 @@
 //! lead nowhere yet.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{ConfigMap, Node, Pod};
+use k8s_openapi::api::rbac::v1::ClusterRoleBinding;
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams};
 use kube::{Api, Client};
+use lifeboat_archives::archives::print_remark;
+use lifeboat_decisions::screen::printable;
 use lifeboat_master::data_volume::layout::PRIVATE;
 use lifeboat_master::host::crashsafe;
 use lifeboat_master::kubeadm::master::kubeconfig_path;
 use lifeboat_process::api_error::describe_api_error;
 use serde_json::json;
 
+use crate::endpoint::{is_local, server_of};
 use crate::error::RebuildError;
 use crate::journal::RebuildDirectory;
 use crate::kubeconfig::with_server;
 use crate::plan::RebuildPlan;
 use crate::waiting::wait_for;
+
+const KUBELET_CLIENT_BINDING: &str = "kubeadm:apiserver-kubelet-client";
+const KUBELET_CLIENT_USER: &str = "kube-apiserver-kubelet-client";
+const KUBELET_API_ROLE: &str = "system:kubelet-api-admin";
+/// A webhook may take 30 s to time out.
+const BINDING_TIMEOUT: Duration = Duration::from_secs(40);
 
 impl From<kube::Error> for RebuildError {
     fn from(error: kube::Error) -> Self {
@@ -26,7 +37,10 @@ impl From<kube::Error> for RebuildError {
 
 /// An administrator's client, once the API server is ready.
 pub async fn connect(api_server: SocketAddr, directory: &RebuildDirectory) -> Result<Client, RebuildError> {
-    let (admin, local) = (kubeconfig_path("admin"), directory.kubeconfig());
+    // admin.conf depends on a binding that the cluster may lack. kubeadm before 1.29 writes no other.
+    let admin =
+        Some(kubeconfig_path("super-admin")).filter(|path| path.exists()).unwrap_or_else(|| kubeconfig_path("admin"));
+    let local = directory.kubeconfig();
     let kubeconfig = std::fs::read_to_string(&admin).map_err(RebuildError::unreadable(&admin))?;
     crashsafe::replace_file(&local, with_server(&kubeconfig, &api_server.to_string())?.as_bytes(), PRIVATE)?;
     let (client, _) =
@@ -48,6 +62,10 @@ pub async fn publish_endpoint(client: &Client, endpoint: &str) -> Result<(), Reb
         let config_maps: Api<ConfigMap> = Api::namespaced(client.clone(), namespace);
         let Some(mut config_map) = config_maps.get_opt(name).await? else { continue };
         if let Some(kubeconfig) = config_map.data.as_mut().and_then(|data| data.get_mut(entry)) {
+            // kube-proxy goes on using the proxy on its node.
+            if name == "kube-proxy" && server_of(kubeconfig).is_some_and(|server| is_local(&server)) {
+                return Ok(());
+            }
             *kubeconfig = with_server(kubeconfig, endpoint)?;
         }
         config_maps.replace(name, &PostParams::default(), &config_map).await?;
@@ -56,6 +74,38 @@ pub async fn publish_endpoint(client: &Client, endpoint: &str) -> Result<(), Reb
     let pods: Api<Pod> = Api::namespaced(client.clone(), "kube-system");
     pods.delete_collection(&DeleteParams::default(), &ListParams::default().labels("k8s-app=kube-proxy")).await?;
     Ok(())
+}
+
+/// Newer patch releases of kubeadm issue the API server's kubelet client certificate without a group, and grant it
+/// access by this binding. A cluster that was set up or last upgraded by an older one lacks it.
+///
+/// A failure does not stop the rebuild: a webhook may reject the request until the workers are back.
+pub async fn allow_kubelet_access(client: &Client) {
+    let creating = async {
+        let bindings: Api<ClusterRoleBinding> = Api::all(client.clone());
+        if bindings.get_opt(KUBELET_CLIENT_BINDING).await?.is_some() {
+            return Ok(());
+        }
+        let group = "rbac.authorization.k8s.io";
+        let binding = serde_json::from_value(json!({
+            "metadata": {"name": KUBELET_CLIENT_BINDING},
+            "roleRef": {"apiGroup": group, "kind": "ClusterRole", "name": KUBELET_API_ROLE},
+            "subjects": [{"apiGroup": group, "kind": "User", "name": KUBELET_CLIENT_USER}],
+        }));
+        match bindings.create(&PostParams::default(), &binding.map_err(RebuildError::failed)?).await {
+            // Another node that joins at the same time was faster.
+            Err(kube::Error::Api(status)) if status.code == 409 => Ok(()),
+            created => created.map(drop).map_err(RebuildError::from),
+        }
+    };
+    let created = tokio::time::timeout(BINDING_TIMEOUT, creating).await;
+    if let Err(error) = created.unwrap_or_else(|_| Err(RebuildError::failed("timed out"))) {
+        print_remark(&printable(&format!(
+            "the ClusterRoleBinding {KUBELET_CLIENT_BINDING} could not be created: {error}. Without it, `kubectl logs` \
+             may be forbidden. Run: kubectl create clusterrolebinding {KUBELET_CLIENT_BINDING} --clusterrole \
+             {KUBELET_API_ROLE} --user {KUBELET_CLIENT_USER}"
+        )));
+    }
 }
 
 /// Fails until the kubelet has registered.

@@ -38,13 +38,16 @@ pub async fn fetch_restore_tool(
     let copied = wait_for("the kubelet to run it", async || copy_tools(mark, &scratch.join(minor.to_string()))).await;
     crashsafe::remove_file(&manifest)?;
     crashsafe::sync_parent(&manifest)?;
-    let tool = copied.and_then(|()| find_restore_tool(scratch, minor).map_err(|_| RebuildError::failed("it has none")));
-    tool.map_err(|error| {
+    let way_out = format!("Put etcdutl of etcd {minor}, from etcd's own release, into {}/{minor}", installed.display());
+    // This is the first pod on the machine, so a kubelet that does not work shows here.
+    copied.map_err(|error| {
         RebuildError::Failed(format!(
-            "etcdutl cannot be taken from the image {image}: {error}. Put etcdutl of etcd {minor}, from etcd's own \
-             release, into {}/{minor}",
-            installed.display()
+            "the kubelet did not start a pod with the image {image}: {error}. If the kubelet works and only this image \
+             is unavailable: {way_out}"
         ))
+    })?;
+    find_restore_tool(scratch, minor).map_err(|_| {
+        RebuildError::Failed(format!("etcdutl cannot be taken from the image {image}: it has none. {way_out}"))
     })
 }
 

@@ -1,14 +1,14 @@
 //! Runs this machine's kubeadm. It ends with this process, so that a second run never meets the first one's.
 
 use std::collections::BTreeMap;
-use std::path::Path;
-use std::process::Stdio;
+use std::process::{Output, Stdio};
 use std::time::Duration;
 
 use lifeboat_master::data_volume::layout::PRIVATE;
 use lifeboat_master::host::child::child_command;
 use lifeboat_master::host::crashsafe;
 use lifeboat_master::host::files::{HostRoot, read_facts};
+use lifeboat_master::host::kubelet::kubelet_arguments;
 use lifeboat_master::kubeadm::master::KubeadmMaster;
 use tokio::process::Command;
 
@@ -16,6 +16,7 @@ use crate::error::RebuildError;
 use crate::journal::RebuildDirectory;
 use crate::kubeadm_config::KubeadmConfig;
 use crate::plan::RebuildPlan;
+use crate::preflight::{PreflightReport, read_report};
 
 /// The longest that it does is to pull the images.
 const PATIENCE: Duration = Duration::from_secs(1800);
@@ -25,18 +26,6 @@ pub async fn fetch_version() -> Result<String, RebuildError> {
     version.map_err(|error| {
         RebuildError::Refused(format!("this machine needs kubeadm, the kubelet and a container runtime: {error}"))
     })
-}
-
-/// Refuses a kubeadm of another minor version than the cluster: it would write another configuration of the kubelet.
-pub fn check_version(kubeadm: &str, cluster: &str) -> Result<(), RebuildError> {
-    let minor = |version: &str| version.trim_start_matches('v').split('.').take(2).collect::<Vec<_>>().join(".");
-    if minor(kubeadm) == minor(cluster) {
-        return Ok(());
-    }
-    Err(RebuildError::Refused(format!(
-        "the cluster runs Kubernetes {cluster}, and this machine has kubeadm {kubeadm}: install kubeadm and the \
-         kubelet {cluster}"
-    )))
 }
 
 /// One phase of `kubeadm init`, such as `certs all`.
@@ -51,18 +40,52 @@ pub async fn upload_config(config: &KubeadmConfig, directory: &RebuildDirectory)
         .map(drop)
 }
 
+/// kubeadm's checks for the plan. Pulls no images, and leaves the machine as it is.
+pub async fn check_machine(
+    plan: &RebuildPlan,
+    directory: &RebuildDirectory,
+    ignored: &[String],
+) -> Result<PreflightReport, RebuildError> {
+    let mut command = preflight(plan, directory, ignored)?;
+    let output =
+        output_of(command.arg("--dry-run").env("KUBEADM_INIT_DRYRUN_DIR", directory.scratch("preflight"))).await?;
+    let mut report = report_of(&output, plan, ignored);
+    if !output.status.success() && report.blockers.is_empty() {
+        // The real run decides: an old kubeadm may only lack the dry run.
+        report.warnings.push(format!("this machine could not be checked: {}", failure(&output)));
+    }
+    Ok(report)
+}
+
+/// Also pulls the images. Gives kubeadm's warnings.
 pub async fn run_preflight(
     plan: &RebuildPlan,
     directory: &RebuildDirectory,
     ignored: &[String],
-) -> Result<(), RebuildError> {
+) -> Result<Vec<String>, RebuildError> {
+    let output = output_of(&mut preflight(plan, directory, ignored)?).await.map_err(RebuildError::refused)?;
+    if !output.status.success() {
+        return Err(RebuildError::Refused(failure(&output)));
+    }
+    Ok(report_of(&output, plan, ignored).warnings)
+}
+
+fn report_of(output: &Output, plan: &RebuildPlan, ignored: &[String]) -> PreflightReport {
+    let flags = kubelet_arguments(&HostRoot::default());
+    let fails_on_swap = plan.kubeadm.kubelet_fails_on_swap(flags.get("fail-swap-on"));
+    read_report(&String::from_utf8_lossy(&output.stderr), fails_on_swap, ignored)
+}
+
+fn preflight(plan: &RebuildPlan, directory: &RebuildDirectory, ignored: &[String]) -> Result<Command, RebuildError> {
     let master = KubeadmMaster::of_manifests(plan.manifests.clone()).map_err(RebuildError::Refused)?;
     // That etcd has no data here is known, and `lost+found` of a disk of its own does no harm.
     let data = master.discovery.data_dir.map(|path| format!("DirAvailable-{}", path.display()).replace('/', "-"));
     // kubeadm takes `all` only alone.
     let data = data.filter(|_| !ignored.iter().any(|check| check.eq_ignore_ascii_case("all")));
     let flags = ignored.iter().chain(&data).map(|check| format!("--ignore-preflight-errors={check}"));
-    run(init_phase("preflight", &plan.kubeadm, directory)?.args(flags)).await.map(drop).map_err(RebuildError::refused)
+    let mut command = init_phase("preflight", &plan.kubeadm, directory)?;
+    command.args(flags);
+    Ok(command)
 }
 
 /// The static pods as kubeadm would write them, by file name. The machine stays as it is.
@@ -75,13 +98,6 @@ pub async fn generate_manifests(
         run(init_phase(phase, config, directory)?.env("KUBEADM_INIT_DRYRUN_DIR", &generated)).await?;
     }
     Ok(read_facts(&HostRoot::default(), Some(&generated)).manifests)
-}
-
-/// Issues `etcd/healthcheck-client.crt` in a directory that has etcd's CA.
-pub async fn issue_etcd_client(pki: &Path, version: &str) -> Result<(), RebuildError> {
-    // Without a version kubeadm asks the internet for the newest.
-    let mut command = kubeadm("init phase certs etcd-healthcheck-client --kubernetes-version");
-    run(command.arg(version).arg("--cert-dir").arg(pki)).await.map(drop)
 }
 
 fn init_phase(phase: &str, config: &KubeadmConfig, directory: &RebuildDirectory) -> Result<Command, RebuildError> {
@@ -99,14 +115,19 @@ fn kubeadm(words: &str) -> Command {
 }
 
 async fn run(command: &mut Command) -> Result<String, RebuildError> {
-    let ended = tokio::time::timeout(PATIENCE, command.output()).await;
-    let ended = ended.map_err(|_| RebuildError::failed("kubeadm did not end within half an hour"))?;
-    let output = ended.map_err(|error| RebuildError::Failed(format!("kubeadm cannot be started: {error}")))?;
+    let output = output_of(command).await?;
     if !output.status.success() {
-        return Err(RebuildError::Failed(format!(
-            "kubeadm failed:\n{}",
-            String::from_utf8_lossy(&output.stderr).trim()
-        )));
+        return Err(RebuildError::Failed(failure(&output)));
     }
     Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+}
+
+async fn output_of(command: &mut Command) -> Result<Output, RebuildError> {
+    let ended = tokio::time::timeout(PATIENCE, command.output()).await;
+    let ended = ended.map_err(|_| RebuildError::failed("kubeadm did not end within half an hour"))?;
+    ended.map_err(|error| RebuildError::Failed(format!("kubeadm cannot be started: {error}")))
+}
+
+fn failure(output: &Output) -> String {
+    format!("kubeadm failed:\n{}", String::from_utf8_lossy(&output.stderr).trim())
 }

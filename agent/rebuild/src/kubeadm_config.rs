@@ -8,6 +8,8 @@ use lifeboat_master::kubeadm::stored::StoredTaint;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::addresses::replace_addresses;
+use crate::changes::flatten;
 use crate::plan::MachineIdentity;
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -50,6 +52,89 @@ impl KubeadmConfig {
 
     pub fn version(&self) -> &str {
         self.cluster["kubernetesVersion"].as_str().unwrap_or_default()
+    }
+
+    pub const fn cluster(&self) -> &Value {
+        &self.cluster
+    }
+
+    pub const fn kubelet(&self) -> &Value {
+        &self.kubelet
+    }
+
+    /// Refuses a kubeadm of another minor version than the cluster: it would write another kubelet configuration.
+    ///
+    /// kubeadm-config and the API server's `image` disagree during an upgrade, and after a backup from before an
+    /// upgrade was restored. Then either minor version is accepted, with a warning.
+    pub fn settle_version(&mut self, kubeadm: &str, image: Option<&str>) -> Result<Option<String>, String> {
+        let configured = self.version().to_owned();
+        // kubeadm writes the `+` of a version as `_` in a tag.
+        let tag = image.and_then(|image| Some(image.split('@').next()?.rsplit_once(':')?.1.replace('_', "+")));
+        let running =
+            tag.filter(|tag| minor_version(tag).is_some_and(|minor| Some(minor) != minor_version(&configured)));
+        let fits = |version: &str| minor_version(version) == minor_version(kubeadm);
+        match &running {
+            Some(running) if fits(running) => self.cluster["kubernetesVersion"] = json!(running),
+            Some(_) | None if fits(&configured) => {}
+            Some(_) | None => {
+                let cluster = running.unwrap_or(configured);
+                return Err(format!(
+                    "the cluster runs Kubernetes {cluster}, and this machine has kubeadm {kubeadm}: install kubeadm \
+                     and the kubelet {cluster}"
+                ));
+            }
+        }
+        Ok(running.map(|running| {
+            format!(
+                "kubeadm-config says Kubernetes {configured}, but the backup's API server is {running}, and stays so. \
+                 After the rebuild, finish the upgrade or correct kubernetesVersion in that ConfigMap"
+            )
+        }))
+    }
+
+    /// Since 1.29, admin.conf has its permissions from a binding, and super-admin.conf needs none.
+    pub fn has_super_admin(&self) -> bool {
+        minor_version(self.version()) >= Some((1, 29))
+    }
+
+    /// The address that all API servers advertise, if one is configured.
+    pub fn shared_advertise_address(&self) -> Option<IpAddr> {
+        flatten(&self.cluster["apiServer"]).get("extraArgs.advertise-address")?.last()?.parse().ok()
+    }
+
+    /// `flag` is the value of `--fail-swap-on` in this machine's service.
+    pub fn kubelet_fails_on_swap(&self, flag: Option<&str>) -> bool {
+        let flag = flag.or(self.kubelet_flag("fail-swap-on"));
+        flag.map_or(self.kubelet["failSwapOn"] != false, |value| !value.eq_ignore_ascii_case("false"))
+    }
+
+    pub fn replace_kubelet_addresses(&mut self, old: &[IpAddr], new: IpAddr) {
+        if let Ok(replaced) = serde_json::from_str(&replace_addresses(&self.kubelet.to_string(), old, new)) {
+            self.kubelet = replaced;
+        }
+    }
+
+    /// Just enough for kubeadm to issue a certificate in `pki`. Without an address, kubeadm looks for the default
+    /// route, and without a version it asks the internet.
+    pub fn for_certificates(pki: &Path, machine: &MachineIdentity, kubeadm: &str) -> Self {
+        let version =
+            if minor_version(kubeadm) < Some((1, 31)) { "kubeadm.k8s.io/v1beta3" } else { "kubeadm.k8s.io/v1beta4" };
+        Self {
+            init: json!({
+                "apiVersion": version,
+                "kind": "InitConfiguration",
+                "localAPIEndpoint": {"advertiseAddress": machine.address},
+                // The socket is not used. If none is set, kubeadm fails on a machine with two runtimes.
+                "nodeRegistration": {"name": machine.name, "criSocket": "unix:///run/containerd/containerd.sock"},
+            }),
+            cluster: json!({
+                "apiVersion": version,
+                "kind": "ClusterConfiguration",
+                "kubernetesVersion": kubeadm,
+                "certificatesDir": pki.to_string_lossy(),
+            }),
+            kubelet: json!({"apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration"}),
+        }
     }
 
     /// None in a cluster that is reached at its only master.
@@ -134,7 +219,7 @@ impl KubeadmConfig {
     }
 
     /// A map up to v1beta3, a list since.
-    fn kubelet_flag(&self, name: &str) -> Option<&str> {
+    pub fn kubelet_flag(&self, name: &str) -> Option<&str> {
         let flags = &self.init["nodeRegistration"]["kubeletExtraArgs"];
         let listed = flags.as_array().and_then(|flags| flags.iter().rfind(|flag| flag["name"] == name));
         listed.map_or(&flags[name], |flag| &flag["value"]).as_str()
@@ -144,6 +229,11 @@ impl KubeadmConfig {
     pub fn to_text(&self) -> String {
         format!("---\n{}\n---\n{}\n---\n{}\n", self.init, self.cluster, self.kubelet)
     }
+}
+
+fn minor_version(version: &str) -> Option<(u32, u32)> {
+    let mut numbers = version.trim_start_matches('v').split('.').map(str::parse::<u32>);
+    Some((numbers.next()?.ok()?, numbers.next()?.ok()?))
 }
 
 /// The field at this path, with the maps on the way made where they are none.
@@ -203,6 +293,29 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn kubeadm_must_have_the_minor_version_of_the_api_server_or_of_kubeadm_config() {
+        let settle = |kubeadm: &str, tag: &str| {
+            let mut config = KubeadmConfig::parse([cluster("v1beta4", "kubernetesVersion: v1.33.5").as_str()]).unwrap();
+            let warning = config.settle_version(kubeadm, Some(&format!("registry:5000/kube-apiserver{tag}"))).ok()?;
+            Some((config.version().to_owned(), warning.is_some()))
+        };
+        assert_eq!(settle("v1.33.12", ":v1.33.6"), Some(("v1.33.5".into(), false)));
+        assert_eq!(settle("v1.33.12", "@sha256:00"), Some(("v1.33.5".into(), false)));
+        assert_eq!(settle("v1.34.12", ":v1.34.3_vendor.1"), Some(("v1.34.3+vendor.1".into(), true)));
+        assert_eq!(settle("v1.33.12", ":v1.34.3"), Some(("v1.33.5".into(), true)));
+        assert_eq!(settle("v1.34.12", ":v1.33.5"), None);
+    }
+
+    #[test]
+    fn a_flag_overrules_fail_swap_on_of_the_configuration() {
+        let kubelet = "kind: KubeletConfiguration\nfailSwapOn: false";
+        let allowing = KubeadmConfig::parse([cluster("v1beta4", "").as_str(), kubelet]).unwrap();
+        assert!(!allowing.kubelet_fails_on_swap(None) && allowing.kubelet_fails_on_swap(Some("true")));
+        let default = KubeadmConfig::parse([cluster("v1beta4", "").as_str()]).unwrap();
+        assert!(default.kubelet_fails_on_swap(None) && !default.kubelet_fails_on_swap(Some("false")));
     }
 
     #[test]

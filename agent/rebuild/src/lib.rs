@@ -4,8 +4,11 @@
 //! `journal`. It only adds to a machine: one that has etcd's data or a control plane is refused.
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
+mod addresses;
 mod arguments;
+mod changes;
 mod cluster_api;
+mod endpoint;
 mod error;
 mod etcd_member;
 mod etcd_tools;
@@ -19,6 +22,9 @@ mod master_files;
 mod node_settings;
 mod old_masters;
 mod plan;
+mod preflight;
+mod prepared_node;
+mod review;
 mod screen;
 mod source;
 mod static_pods;
@@ -26,6 +32,7 @@ mod steps;
 mod stored_cluster;
 mod survey;
 mod waiting;
+mod webhooks;
 
 use std::io::Write;
 
@@ -85,8 +92,12 @@ async fn rebuild(
         }
     }
     if begun.is_none() {
+        if !journal.plan.details.blockers.is_empty() {
+            return Err(RebuildError::Refused(journal.plan.details.blockers.join("\n")));
+        }
         show("kubeadm checks this machine and pulls the images\n");
-        kubeadm::run_preflight(&journal.plan, directory, &arguments.ignore_preflight_errors).await?;
+        let warnings = kubeadm::run_preflight(&journal.plan, directory, &arguments.ignore_preflight_errors).await?;
+        show(&screen::warnings_text(warnings.iter().filter(|warning| !journal.plan.warnings.contains(warning))));
     }
     while let Some(step) = journal.next_step() {
         show(&format!("[{}/{}] {}\n", journal.done.len() + 1, journal.plan.steps().len(), step.words()));

@@ -79,6 +79,12 @@ pub fn is_own(address: &IpAddr) -> bool {
     source_towards(*address) == Some(*address)
 }
 
+pub fn has_interface(name: &str) -> bool {
+    // Unlike /sys/class/net, this file always describes the network namespace of this process.
+    let devices = std::fs::read_to_string("/proc/net/dev").unwrap_or_default();
+    devices.lines().any(|line| line.trim_start().split_once(':').is_some_and(|(device, _)| device == name))
+}
+
 /// Asks the routing table; connecting a UDP socket sends nothing.
 fn source_towards(other: IpAddr) -> Option<IpAddr> {
     let any: IpAddr = if other.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use lifeboat_master::data_volume::at_rest::AtRestKeys;
+use lifeboat_master::host::arguments::ServerArguments;
 use lifeboat_master::host::files::HostRoot;
 use lifeboat_master::host::kubelet;
-use lifeboat_master::kubeadm::files::{API_NAMES, CollectedFiles, HostFile, HostFiles, complete_files};
+use lifeboat_master::kubeadm::files::{API_NAMES, CollectedFiles, HostFile, HostFiles, KUBELET_FLAGS, complete_files};
 use lifeboat_master::kubeadm::keys::{certified_keys, check_authorities, signing_key_id};
 use lifeboat_master::kubeadm::master::KubeadmMaster;
 
@@ -19,6 +20,7 @@ pub struct SavedMaster {
     /// Absent where the backup holds no files.
     pub pods: Option<KubeadmMaster>,
     pub kubelet_config: Option<String>,
+    pub kubelet_flags: Option<ServerArguments>,
     /// What its API server's certificate was good for, a name or address a line.
     pub api_names: String,
     carried: HostFiles,
@@ -47,6 +49,7 @@ impl SavedMaster {
         }
         let text = |file: HostFile| String::from_utf8_lossy(&file.content).into_owned();
         let kubelet_config = carried.remove(Path::new(kubelet::CONFIG)).map(text);
+        let kubelet_flags = carried.remove(Path::new(KUBELET_FLAGS)).map(text);
         let api_names = carried.remove(Path::new(API_NAMES)).map(text).unwrap_or_default();
         let manifests =
             carried.extract_if(.., |path, _| path.parent() == Some(Path::new(kubelet::DEFAULT_MANIFEST_DIR)));
@@ -58,11 +61,16 @@ impl SavedMaster {
         Ok(Self {
             pods: pods.map_err(RebuildError::Refused)?,
             kubelet_config,
+            kubelet_flags: kubelet_flags.map(|lines| ServerArguments::of_line(lines.lines().map(str::to_owned))),
             api_names,
             carried,
             pki: arguments.pki.as_deref().map(read_pki).transpose()?.unwrap_or_default(),
             encryption_config: arguments.encryption_provider_config.as_deref().map(read_private).transpose()?,
         })
+    }
+
+    pub fn carried(&self) -> &HostFiles {
+        &self.carried
     }
 
     /// As far as they are known before the static pods are.
@@ -190,6 +198,7 @@ mod tests {
         let mut saved = SavedMaster {
             pods: None,
             kubelet_config: None,
+            kubelet_flags: None,
             api_names: String::new(),
             carried: HostFiles::new(),
             pki: BTreeMap::from([("ca.crt".into(), HostFile::private(""))]),

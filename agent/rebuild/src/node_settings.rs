@@ -1,5 +1,7 @@
 //! Labels and taints of a new master: those that all masters have in common. Pure.
 
+use std::collections::BTreeSet;
+
 use lifeboat_master::kubeadm::stored::{StoredNode, StoredTaint};
 
 pub const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
@@ -19,7 +21,7 @@ pub fn common_settings(masters: &[StoredNode]) -> StoredNode {
         });
         node
     });
-    let StoredNode { metadata, spec } = &mut common;
+    let StoredNode { metadata, spec, status: _ } = &mut common;
     metadata.labels.retain(|key, value| {
         is_chosen(key) && masters.iter().all(|node| node.metadata.labels.get(key) == Some(&*value))
     });
@@ -27,6 +29,19 @@ pub fn common_settings(masters: &[StoredNode]) -> StoredNode {
     metadata.annotations.retain(|key, _| key == CRI_SOCKET);
     spec.taints.retain(|taint| is_chosen(&taint.key) && masters.iter().all(|node| node.spec.taints.contains(taint)));
     common
+}
+
+/// Labels and taints that only some of the old nodes had, for the plan.
+pub fn dropped_settings(old: &[StoredNode], common: &StoredNode) -> Vec<String> {
+    let mut dropped = BTreeSet::new();
+    for StoredNode { metadata, spec, status: _ } in old {
+        let labels =
+            metadata.labels.iter().filter(|(key, _)| is_chosen(key) && !common.metadata.labels.contains_key(*key));
+        dropped.extend(labels.map(|(key, value)| format!("label {key}={value}")));
+        let taints = spec.taints.iter().filter(|taint| is_chosen(&taint.key) && !common.spec.taints.contains(taint));
+        dropped.extend(taints.map(|taint| format!("taint {}:{}", taint.key, taint.effect)));
+    }
+    dropped.into_iter().map(|setting| format!("{setting} is not set: only some of the old nodes had it")).collect()
 }
 
 /// Whether people or kubeadm set this key. Kubernetes' own keys describe a machine, or the state that it is in.
@@ -57,6 +72,9 @@ mod tests {
             node(json!({"ingress": "yes", "rack": "2"}), &[CONTROL_PLANE]),
         ];
         assert_eq!(common_settings(&masters), node(json!({"ingress": "yes", CONTROL_PLANE: ""}), &[CONTROL_PLANE]));
+        let dropped = dropped_settings(&masters, &common_settings(&masters));
+        let names: Vec<_> = dropped.iter().filter_map(|line| line.split(' ').nth(1)).collect();
+        assert_eq!(names, ["rack=1", "rack=2", "repair:NoSchedule"]);
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::path::PathBuf;
 
 use jiff::Timestamp;
 use lifeboat_crds::BackupId;
@@ -12,6 +13,7 @@ use lifeboat_master::kubeadm::stored::{NODES, StoredNodeMetadata};
 use lifeboat_restore::file::order::FileOrder;
 use serde::{Deserialize, Serialize};
 
+use crate::changes::PlannedChange;
 use crate::kubeadm_config::KubeadmConfig;
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -32,6 +34,37 @@ pub struct RebuildPlan {
     pub manifests: BTreeMap<String, String>,
     pub node: StoredNodeMetadata,
     pub warnings: Vec<String>,
+    #[serde(default)]
+    pub details: PlanDetails,
+}
+
+/// Empty in the journal of a rebuild that release 0.2 began.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PlanDetails {
+    /// Everything that differs from the backup.
+    pub changes: Vec<PlannedChange>,
+    pub advice: Vec<Advice>,
+    /// Failed checks of this machine. A plan that has any is never carried out.
+    #[serde(skip)]
+    pub blockers: Vec<String>,
+    pub virtual_addresses: Vec<IpAddr>,
+    pub replaced_addresses: Vec<IpAddr>,
+    /// What further nodes need to come to the same decisions.
+    pub join_flags: Vec<String>,
+    /// Whether workers reach the API through a proxy on localhost.
+    pub uses_local_proxy: bool,
+    /// Whether the backup has the old kubelet's command line.
+    pub knows_kubelet_flags: bool,
+    /// Where this machine's kubelet reads its configuration, if kubeadm does not write it there.
+    pub kubelet_config_copy: Option<PathBuf>,
+}
+
+/// A warning with the command that resolves it.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Advice {
+    pub text: String,
+    pub command: String,
 }
 
 #[derive(Clone, Serialize, Deserialize)]

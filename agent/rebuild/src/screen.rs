@@ -8,9 +8,11 @@ use lifeboat_decisions::screen::{ScreenText, age};
 use lifeboat_master::host::kubelet::DEFAULT_MANIFEST_DIR;
 use lifeboat_master::host::shell_words::shell_word;
 
+use crate::changes::PlannedChange;
+use crate::endpoint::{is_local, repointing_command};
 use crate::journal::RebuildJournal;
 use crate::old_masters::address_in;
-use crate::plan::{MasterRole, RebuildPlan, SourceBackup};
+use crate::plan::{Advice, MasterRole, RebuildPlan, SourceBackup};
 
 const WIDTH: usize = 100;
 /// Pods tolerate an unreachable node for 300 s by default.
@@ -37,7 +39,11 @@ pub fn plan_text(RebuildJournal { plan, done }: &RebuildJournal, now: Timestamp)
             let before =
                 if plan.has_new_endpoint() { format!("was {}", first.old_endpoint) } else { "as before".into() };
             row("Endpoint", &format!("{} ({before})", plan.endpoint));
-            row("Workers", &format!("must reach it {WORKERS_DEADLINE}"));
+            let workers = match plan.details.uses_local_proxy {
+                true => "use a local proxy on localhost. Update the proxy's list of API servers on each worker",
+                false => "must reach it",
+            };
+            row("Workers", &format!("{workers} {WORKERS_DEADLINE}"));
             let locations = match first.leaves_locations {
                 true => "stay with the old masters",
                 false => "are taken over: the old masters can no longer back up. For a drill, add --leave-location",
@@ -45,11 +51,24 @@ pub fn plan_text(RebuildJournal { plan, done }: &RebuildJournal, now: Timestamp)
             row("Locations", locations);
         }
     }
+    for address in &plan.details.virtual_addresses {
+        row(
+            "Virtual IP",
+            &format!("{address} stays. If it was the old node's own address, add --replace-address {address}"),
+        );
+    }
     if done.is_empty() {
+        row("Not restored", &not_restored(plan));
         screen.gap();
         screen.paragraph("Files");
         let pods = plan.manifests.keys().map(|name| Path::new(DEFAULT_MANIFEST_DIR).join(name));
         plan.files.keys().cloned().chain(pods).for_each(|path| screen.item("  ", &path.to_string_lossy()));
+        screen.gap();
+        screen.paragraph("Changes from the backup");
+        for PlannedChange { subject, lines } in &plan.details.changes {
+            screen.item("  ", subject);
+            lines.iter().for_each(|line| screen.item("      ", line));
+        }
     } else {
         screen.gap();
         screen.paragraph(
@@ -66,8 +85,39 @@ pub fn plan_text(RebuildJournal { plan, done }: &RebuildJournal, now: Timestamp)
         );
     }
     screen.gap();
-    for warning in &plan.warnings {
+    [screen.into_text(), warnings_text(plan.warnings.iter()), findings_text(plan)].concat()
+}
+
+fn not_restored(plan: &RebuildPlan) -> String {
+    let kubelet = match plan.details.knows_kubelet_flags {
+        true => "",
+        false => "; the kubelet's flags, which this backup does not record (--config among them)",
+    };
+    format!(
+        "the settings of the operating system and the container runtime{kubelet}; kubeadm patches that are not listed \
+         under Files. Give your patches to the next `kubeadm upgrade` again, or it undoes them"
+    )
+}
+
+pub fn warnings_text<'w>(warnings: impl Iterator<Item = &'w String>) -> String {
+    let mut screen = ScreenText::new(WIDTH);
+    for warning in warnings {
         screen.item("Warning: ", warning);
+        screen.gap();
+    }
+    screen.into_text()
+}
+
+fn findings_text(plan: &RebuildPlan) -> String {
+    let mut screen = ScreenText::new(WIDTH);
+    for Advice { text, command } in &plan.details.advice {
+        screen.item("Warning: ", text);
+        screen.gap();
+        screen.verbatim(command);
+        screen.gap();
+    }
+    for blocker in &plan.details.blockers {
+        screen.item("Blocker: ", blocker);
         screen.gap();
     }
     screen.into_text()
@@ -75,7 +125,8 @@ pub fn plan_text(RebuildJournal { plan, done }: &RebuildJournal, now: Timestamp)
 
 /// `typed` is this command's line. The backup is named, so that no newer one takes its place unseen.
 pub fn approval_text(plan: &RebuildPlan, typed: &[OsString]) -> String {
-    format!("Nothing was changed. To do it:\n\n  {} --approve\n", command_line(plan, typed, &["--backup"], &[]))
+    let next = if plan.details.blockers.is_empty() { "To do it" } else { "Fix the blockers, then run" };
+    format!("Nothing was changed. {next}:\n\n  {} --approve\n", command_line(plan, typed, &["--backup"], &[]))
 }
 
 pub fn outcome_text(plan: &RebuildPlan, typed: &[OsString]) -> String {
@@ -84,10 +135,20 @@ pub fn outcome_text(plan: &RebuildPlan, typed: &[OsString]) -> String {
     if plan.first().is_none() {
         return done + "\n";
     }
-    let join = command_line(plan, typed, &OWN_FLAGS, &OWN_SWITCHES);
+    let join = [vec![command_line(plan, typed, &OWN_FLAGS, &OWN_SWITCHES)], plan.details.join_flags.clone()]
+        .concat()
+        .join(" ");
+    let proxy = match plan.details.uses_local_proxy {
+        true => format!(
+            "\n   First put {} into the local proxy's list of API servers, in place of the old nodes, and reload\n   \
+             the proxy. Add further nodes to the list as they join. Then run:",
+            machine.address
+        ),
+        false => String::new(),
+    };
     let (on_workers, for_people) = match plan.has_new_endpoint() {
         true => (
-            format!("sed -i 's#server: .*#server: https://{endpoint}#' /etc/kubernetes/kubelet.conf && "),
+            format!("{} && ", repointing_command(endpoint)),
             " Put it into people's kubeconfigs, and wherever else the old one is named.",
         ),
         false => (String::new(), ""),
@@ -96,15 +157,19 @@ pub fn outcome_text(plan: &RebuildPlan, typed: &[OsString]) -> String {
         true => "\n   Adapt the file of --kubeadm-config to each machine: node-ip, provider-id, hostname-override.",
         false => "",
     };
-    let route = match address_in(endpoint) == Some(machine.address) {
-        true => format!("The endpoint is {endpoint}"),
-        false => format!("Make the endpoint {endpoint} lead to {}", machine.address),
+    let route = match address_in(endpoint) {
+        Some(address) if address == machine.address => format!("The endpoint is {endpoint}"),
+        _ if is_local(endpoint) => format!("The endpoint {endpoint} is the local proxy of each node"),
+        Some(address) if plan.details.virtual_addresses.contains(&address) => {
+            format!("Check that the virtual address of the endpoint {endpoint} leads to this machine")
+        }
+        Some(_) | None => format!("Make the endpoint {endpoint} lead to {}", machine.address),
     };
     format!(
         "{done} Next:\n\n\
          1. {route}.{for_people}\n   \
          Then `kubectl --kubeconfig /etc/kubernetes/admin.conf get nodes` shows the cluster.\n\
-         2. On each worker, {WORKERS_DEADLINE}:\n\n  {on_workers}systemctl restart kubelet\n\n\
+         2. On each worker, {WORKERS_DEADLINE}:{proxy}\n\n  {on_workers}systemctl restart kubelet\n\n\
          3. On each further master (three survive the loss of one), with the same program and files:{own_config}\n\n  \
          {join} --join {address} --approve\n\n\
          4. Check that backups are made again: `kubectl get etcdbs,etcdb -A`.\n\

@@ -8,19 +8,8 @@ use lifeboat_master::host::pod_document::PodDocument;
 use lifeboat_master::host::static_pod::parse_static_pod;
 use lifeboat_master::kubeadm::master::KubeadmMaster;
 
+use crate::addresses::{OldAddresses, replace_addresses};
 use crate::plan::MachineIdentity;
-
-/// Tokens carry these values, and are void if they change.
-const FLAGS_OF_TOKENS: [&str; 2] = ["service-account-issuer", "api-audiences"];
-
-/// The addresses that a master advertises, the API server's first.
-pub fn own_addresses(master: &KubeadmMaster) -> Vec<IpAddr> {
-    let urls = master.discovery.peer_urls.iter().chain(&master.discovery.advertise_client_urls);
-    let hosts = urls.filter_map(|url| Some(host_and_port(url)?.0));
-    let addresses =
-        master.api_server.arguments.get("advertise-address").into_iter().chain(hosts).filter_map(address_of);
-    addresses.filter(|address| !address.is_loopback() && !address.is_unspecified()).collect()
-}
 
 /// The URL of a list's first one at another address.
 pub fn url_at(urls: &[String], address: IpAddr, default_port: u16) -> String {
@@ -29,8 +18,12 @@ pub fn url_at(urls: &[String], address: IpAddr, default_port: u16) -> String {
 }
 
 /// etcd is told that it is alone and has been a member before: without data it then fails, and begins no empty cluster.
-pub fn move_manifests(old: &KubeadmMaster, machine: &MachineIdentity) -> Result<BTreeMap<String, String>, String> {
-    let addresses = own_addresses(old);
+pub fn move_manifests(
+    old: &KubeadmMaster,
+    machine: &MachineIdentity,
+    OldAddresses { replaced, kept }: &OldAddresses,
+) -> Result<BTreeMap<String, String>, String> {
+    let addresses = [&replaced[..], kept].concat();
     if let Some(address) = addresses.iter().find(|address| address.is_ipv4() != machine.address.is_ipv4()) {
         return Err(format!(
             "the old master had {address}: give an --address of the same family, not {}",
@@ -41,7 +34,8 @@ pub fn move_manifests(old: &KubeadmMaster, machine: &MachineIdentity) -> Result<
     let client_url = url_at(&old.discovery.advertise_client_urls, machine.address, 2379);
     let mut manifests = BTreeMap::new();
     for (file, text) in old.manifests.iter().filter(|(file, text)| !is_copy(old, file, text)) {
-        let mut text = replace_addresses(text, &addresses, machine.address);
+        let mut text =
+            replace_addresses(text, if *file == old.etcd.file { &addresses } else { replaced }, machine.address);
         if *file == old.etcd.file {
             // The supervisor is a program of the host, which a bare machine lacks.
             let mut pod = PodDocument::parse(&text).map_err(|error| error.to_string())?;
@@ -58,8 +52,23 @@ pub fn move_manifests(old: &KubeadmMaster, machine: &MachineIdentity) -> Result<
                     ("force-new-cluster", None),
                 ],
             )?;
-        } else if *file == old.api_server.file && old.discovery.is_api_server_loopback == Some(false) {
-            text = with_flags(&text, "kube-apiserver", &[("etcd-servers", Some(&client_url))])?;
+        } else if *file == old.api_server.file {
+            if old.discovery.is_api_server_loopback == Some(false) {
+                text = with_flags(&text, "kube-apiserver", &[("etcd-servers", Some(&client_url))])?;
+            }
+            // The kubelet and the rebuild reach the API server at this machine's address.
+            if old
+                .api_server
+                .arguments
+                .get("bind-address")
+                .and_then(address_of)
+                .is_some_and(|bound| kept.contains(&bound))
+            {
+                text = with_flags(&text, "kube-apiserver", &[("bind-address", None)])?;
+            }
+            if let Some(name) = &old.discovery.name {
+                text = replace_variables(&text, name, &machine.name);
+            }
         } else if let Some(name) = &old.discovery.name {
             text = replace_variables(&text, name, &machine.name);
         }
@@ -95,33 +104,17 @@ fn replace_variables(manifest: &str, old: &str, new: &str) -> String {
     manifest.split_inclusive('\n').map(replace).collect()
 }
 
-/// Replaces whole addresses: 10.0.0.1 is not in 10.0.0.11.
-pub fn replace_addresses(text: &str, old: &[IpAddr], new: IpAddr) -> String {
-    let is_part =
-        |character: char| character.is_ascii_alphanumeric() || character == if new.is_ipv4() { '.' } else { ':' };
-    let mut replaced = String::with_capacity(text.len());
-    for line in text.split_inclusive('\n') {
-        let stays = FLAGS_OF_TOKENS.iter().any(|flag| line.trim_start_matches([' ', '-', '"', '\'']).starts_with(flag));
-        for piece in line.split_inclusive(|character| !is_part(character)) {
-            let (word, separator) = piece.split_at(piece.trim_end_matches(|character| !is_part(character)).len());
-            match word.parse() {
-                Ok(address) if old.contains(&address) && !stays => replaced += &format!("{new}{separator}"),
-                Ok(_) | Err(_) => replaced += piece,
-            }
-        }
-    }
-    replaced
-}
-
 #[cfg(test)]
 mod tests {
     use std::path::Path;
 
     use lifeboat_master::host::files::{HostRoot, read_facts};
-    use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
+    use lifeboat_master::kubeadm::files::HostFiles;
 
     use super::*;
+    use crate::addresses::tests::{NODE, VIP, node_advertising};
+    use crate::addresses::{AddressEvidence, advertised_addresses, classify_addresses};
+    use crate::changes::manifest_changes;
 
     #[test]
     fn static_pods_of_every_kubeadm_move_to_a_new_machine() {
@@ -132,15 +125,16 @@ mod tests {
             let mut manifests = read_facts(&HostRoot::default(), Some(&sample)).manifests;
             manifests.insert("etcd.yaml.bak".into(), manifests["etcd.yaml"].clone());
             let old = KubeadmMaster::of_manifests(manifests).unwrap();
-            let address = if own_addresses(&old)[0].is_ipv4() { "198.51.100.7" } else { "2001:db8::7" };
+            let address = if advertised_addresses(&old)[0].is_ipv4() { "198.51.100.7" } else { "2001:db8::7" };
             let machine = MachineIdentity { name: "new".into(), address: address.parse().unwrap() };
-            let new = KubeadmMaster::of_manifests(move_manifests(&old, &machine).unwrap()).unwrap();
-            assert_eq!(own_addresses(&new), [machine.address; 3], "{sample:?}");
+            let addresses = classify_addresses(&old, &HostFiles::new(), &AddressEvidence::default());
+            let new = KubeadmMaster::of_manifests(move_manifests(&old, &machine, &addresses).unwrap()).unwrap();
+            assert_eq!(advertised_addresses(&new), [machine.address; 3], "{sample:?}");
             assert_eq!(new.discovery.initial_cluster, [format!("new={}", new.discovery.peer_urls[0])]);
             assert_eq!((new.discovery.quota, new.discovery.is_supervised), (old.discovery.quota, false));
             assert_eq!(new.manifests.keys().collect::<Vec<_>>(), ["etcd.yaml", "kube-apiserver.yaml"]);
             assert!(
-                new.manifests.values().all(|text| !text.contains(&own_addresses(&old)[0].to_string())),
+                new.manifests.values().all(|text| !text.contains(&advertised_addresses(&old)[0].to_string())),
                 "{sample:?}"
             );
         }
@@ -152,20 +146,30 @@ mod tests {
         assert_eq!(replace_variables(&variables("a"), "a", "new"), variables("new"));
     }
 
-    proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+    #[test]
+    fn a_virtual_address_stays_in_the_api_server_and_in_kube_vip_and_every_rewrite_is_listed() {
+        let old = node_advertising(VIP, "kube-vip", &format!("{{name: address, value: {VIP}}}"));
+        let machine = MachineIdentity { name: "new".into(), address: [10, 0, 0, 7].into() };
+        let new = move_manifests(&old, &machine, &OldAddresses { replaced: vec![NODE], kept: vec![VIP] }).unwrap();
+        assert_eq!(new["other.yaml"], old.manifests["other.yaml"]);
+        assert!(new["kube-apiserver.yaml"].contains(&format!("--advertise-address={VIP}\n")));
+        let changes = manifest_changes(&old.manifests, &new);
+        assert_eq!(
+            changes.iter().map(|change| &change.subject).collect::<Vec<_>>(),
+            ["etcd.yaml", "kube-apiserver.yaml"]
+        );
+        assert!(
+            changes[1].lines.contains(&"livenessProbe.httpGet.host: 10.0.0.11 -> 10.0.0.7".to_owned()),
+            "{changes:?}"
+        );
+    }
 
-        #[test]
-        fn only_the_very_address_is_replaced(old in 0..30_u8, new: u8, other in 30..=255_u8, is_v6: bool) {
-            let address = |last: u8| -> IpAddr {
-                if is_v6 { [0x2001, 0xdb8, 0, 0, 0, 0, 0, u16::from(last)].into() } else { [192, 0, 2, last].into() }
-            };
-            let text = |own: u8| {
-                let [own, other, issuer] = [own, other, old].map(|last| SocketAddr::new(address(last), 2379));
-                let urls = format!("- --urls=https://{other},https://{own}");
-                format!("{urls}\r\n- --service-account-issuer=https://{issuer}\né: {}", own.ip())
-            };
-            prop_assert_eq!(replace_addresses(&text(old), &[address(old)], address(new)), text(new));
-        }
+    #[test]
+    fn etcd_leaves_a_virtual_address_that_the_other_pods_keep() {
+        let old = node_advertising(NODE, "kube-vip", &format!("{{name: address, value: {NODE}}}"));
+        let machine = MachineIdentity { name: "new".into(), address: [10, 0, 0, 7].into() };
+        let new = move_manifests(&old, &machine, &OldAddresses { replaced: vec![], kept: vec![NODE] }).unwrap();
+        assert!(!new["etcd.yaml"].contains(&NODE.to_string()));
+        assert!(["other.yaml", "kube-apiserver.yaml"].iter().all(|file| new[*file] == old.manifests[*file]));
     }
 }

@@ -17,6 +17,7 @@ use lifeboat_master::host::identity::{HostId, read_or_mint_host_id, renew_host_i
 use lifeboat_master::host::stop_flag::StopFlag;
 use lifeboat_master::host::tools::EtcdMinorVersion;
 use lifeboat_master::host::{crashsafe, kubelet};
+use lifeboat_master::kubeadm::files::HostFile;
 use lifeboat_master::kubeadm::master::{KubeadmMaster, kubeconfig_path};
 use lifeboat_restore::file::order::FileOrder;
 use lifeboat_restore::file::proof::prove_snapshot;
@@ -107,6 +108,14 @@ impl<'r> RebuildRun<'r> {
         crashsafe::make_directory(Path::new(kubelet::DEFAULT_MANIFEST_DIR), 0o700)?;
         systemctl(&["enable", "kubelet"]).await.map_err(RebuildError::failed)?;
         self.run_phase("kubelet-start").await?;
+        if let Some(copy) = &self.plan.details.kubelet_config_copy {
+            let config = Path::new(kubelet::CONFIG);
+            machine::add_file(
+                copy,
+                &HostFile::private(std::fs::read(config).map_err(RebuildError::unreadable(config))?),
+            )?;
+            systemctl(&["restart", "kubelet"]).await.map_err(RebuildError::failed)?;
+        }
         machine::sync_file_system(Path::new(kubelet::CONFIG))
     }
 
@@ -171,6 +180,7 @@ impl<'r> RebuildRun<'r> {
     async fn register_node(&self) -> Result<(), RebuildError> {
         let client = self.connect().await?;
         wait_for("the kubelet to register", async || cluster_api::mark_node(&client, self.plan).await).await?;
+        cluster_api::allow_kubelet_access(&client).await;
         if !self.plan.kubeadm.kubelet_rotates_certificates() {
             return Ok(());
         }

@@ -9,10 +9,11 @@ use lifeboat_crds::EtcdBackup;
 use lifeboat_etcd::client::MemberClient;
 use lifeboat_master::data_volume::at_rest::{AtRestKeys, DecryptError, key_label};
 use lifeboat_master::data_volume::identity::prefix_of_key;
-use lifeboat_master::data_volume::stored_object::{StoredObject, decode_object, read_object};
+use lifeboat_master::data_volume::stored_object::{StoredFields, StoredObject, decode_object, read_object};
 use lifeboat_master::kubeadm::stored::{
     CLUSTER_INFO, KUBEADM_CONFIG, KUBELET_CONFIG, NODE_LEASES, NODES, ROOT_CA, StoredConfigMap, StoredNode,
 };
+use lifeboat_master::kubeadm::stored_admission::{DAEMON_SETS, MUTATING_WEBHOOKS, NAMESPACES, VALIDATING_WEBHOOKS};
 use lifeboat_snapshot::{StoredVersion, visit_keys, visit_versions};
 use serde_json::Value;
 
@@ -20,9 +21,17 @@ use crate::error::RebuildError;
 
 pub const KUBE_SYSTEM: &str = "/namespaces/kube-system";
 pub const DEFAULT_REGISTRY: &str = "/registry";
+pub const KUBE_PROXY_CONFIG: &str = "/configmaps/kube-system/kube-proxy";
+pub const ADMIN_BINDING: &str = "/clusterrolebindings/kubeadm:cluster-admins";
+pub const ROTATION_BINDING: &str = "/clusterrolebindings/kubeadm:node-autoapprove-certificate-rotation";
+pub const KUBELET_CLIENT_BINDING: &str = "/clusterrolebindings/kubeadm:apiserver-kubelet-client";
+/// How the keys of Kubespray's local proxies begin. Only their presence is noted, under this name.
+pub const LOCAL_PROXY_PODS: &str = "/pods/kube-system/nginx-proxy-";
 const SECRETS: &str = "/secrets/";
 const ETCD_BACKUPS: &str = "/etcd.lifeboat.dev/etcdbackups/";
 const ETCD_MEMBERS: &str = "/etcd.lifeboat.dev/etcdmembers/";
+/// Read completely, but only from a snapshot.
+const LISTED: [&str; 6] = [ETCD_MEMBERS, ETCD_BACKUPS, VALIDATING_WEBHOOKS, MUTATING_WEBHOOKS, DAEMON_SETS, NAMESPACES];
 
 pub struct StoredCluster {
     registry: String,
@@ -52,8 +61,10 @@ impl StoredCluster {
             let is_live = !version.is_tombstone && newest.get(version.key) == Some(&version.mod_revision);
             let name = std::str::from_utf8(version.key).ok().and_then(|key| key.strip_prefix(&registry));
             let Some(name) = name.filter(|_| is_live) else { return };
-            if wanted.contains(name) || name.starts_with(ETCD_MEMBERS) || name.starts_with(ETCD_BACKUPS) {
+            if wanted.contains(name) || LISTED.iter().any(|prefix| name.starts_with(prefix)) {
                 values.insert(name.to_owned(), value.to_vec());
+            } else if name.starts_with(LOCAL_PROXY_PODS) {
+                values.insert(LOCAL_PROXY_PODS.to_owned(), Vec::new());
             }
             if name.starts_with(SECRETS) {
                 current_key = key_label(value);
@@ -83,6 +94,22 @@ impl StoredCluster {
         let current_key = secret.as_ref().and_then(|secret| key_label(secret.value()));
         let samples = current_key.clone().zip(secret.map(KeyValue::into_key_value)).into_iter().collect();
         Ok(Self { registry, values, samples, current_key, keys })
+    }
+
+    #[cfg(test)]
+    pub fn of_objects<const N: usize>(objects: [(&str, Value); N]) -> Self {
+        let values = objects.map(|(name, object)| (name.to_owned(), object.to_string().into_bytes())).into();
+        let (registry, keys) = (DEFAULT_REGISTRY.to_owned(), AtRestKeys::default());
+        Self { registry, values, samples: BTreeMap::new(), current_key: None, keys }
+    }
+
+    pub fn has(&self, name: &str) -> bool {
+        self.values.contains_key(name)
+    }
+
+    /// The readable objects below one of the `LISTED` prefixes, by the rest of their keys.
+    pub fn list<T: StoredFields>(&self, prefix: &str) -> impl Iterator<Item = (&str, T)> {
+        self.values.keys().filter_map(move |key| Some((key.strip_prefix(prefix)?, decode_object(&self.plain(key)?)?)))
     }
 
     /// Nothing also where the object cannot be decrypted, here and below.
@@ -143,5 +170,7 @@ impl StoredCluster {
 
 fn wanted_keys(nodes: &[&str]) -> BTreeSet<String> {
     let of_nodes = nodes.iter().flat_map(|name| [format!("{NODES}{name}"), format!("{NODE_LEASES}{name}")]);
-    of_nodes.chain([KUBEADM_CONFIG, KUBELET_CONFIG, ROOT_CA, CLUSTER_INFO, KUBE_SYSTEM].map(str::to_owned)).collect()
+    let settings = [KUBEADM_CONFIG, KUBELET_CONFIG, KUBE_PROXY_CONFIG, ROOT_CA, CLUSTER_INFO, KUBE_SYSTEM];
+    let bindings = [ADMIN_BINDING, ROTATION_BINDING, KUBELET_CLIENT_BINDING];
+    of_nodes.chain(settings.into_iter().chain(bindings).map(str::to_owned)).collect()
 }

@@ -1,35 +1,35 @@
 //! From the backup and this machine to a plan, or to the reason why there is none. Writes only scratch files.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 
 use jiff::{SignedDuration, Timestamp};
 use lifeboat_crds::order::BUMP;
 use lifeboat_decisions::screen::age;
 use lifeboat_master::data_volume::layout::MemberAddress;
 use lifeboat_master::data_volume::new_data::check_space;
-use lifeboat_master::host::encoding::decode_text;
 use lifeboat_master::host::endpoint::host_and_port;
-use lifeboat_master::host::files::HostRoot;
 use lifeboat_master::kubeadm::master::KubeadmMaster;
-use lifeboat_master::kubeadm::stored::{
-    CLUSTER_INFO, KUBEADM_CONFIG, KUBELET_CONFIG, NODE_LEASES, ROOT_CA, StoredNode,
-};
+use lifeboat_master::kubeadm::stored::{KUBEADM_CONFIG, NODE_LEASES};
 use lifeboat_restore::file::order::{FileOrder, OrderSnapshot};
 use lifeboat_restore::file::proof::ProvenSnapshot;
 use lifeboat_restore::host_restores::highest_served::highest_served;
 use tokio_util::sync::CancellationToken;
 
-use crate::arguments::{RebuildArguments, endpoint_with_port};
+use crate::arguments::RebuildArguments;
+use crate::changes::{PlannedChange, field_changes};
+use crate::endpoint::{doubt_endpoint, published_endpoint, uses_local_proxy};
 use crate::error::RebuildError;
 use crate::journal::RebuildDirectory;
 use crate::kubeadm_config::KubeadmConfig;
-use crate::master_files::{ChosenFiles, SavedMaster};
-use crate::node_settings::{CONTROL_PLANE, common_settings};
+use crate::master_files::SavedMaster;
+use crate::node_settings::CONTROL_PLANE;
 use crate::old_masters::{address_in, sockets_of_masters};
-use crate::plan::{FirstMaster, MachineIdentity, MasterRole, RebuildPlan};
+use crate::plan::{FirstMaster, MasterRole, RebuildPlan};
+use crate::preflight::PreflightReport;
 use crate::source::{LaterHistory, SourceArchive, copy_snapshot};
-use crate::static_pods::{move_manifests, own_addresses, replace_addresses, url_at};
+use crate::static_pods::url_at;
 use crate::stored_cluster::{DEFAULT_REGISTRY, KUBE_SYSTEM, StoredCluster};
+use crate::webhooks::blocking_webhooks;
 use crate::{etcd_member, kubeadm, machine};
 
 /// A kubelet renews its lease every ten seconds.
@@ -37,20 +37,12 @@ const LEASE_ENDS_AFTER: SignedDuration = SignedDuration::from_secs(60);
 /// Hardly anybody has new machines sooner after a real loss.
 const SUSPICIOUSLY_YOUNG: SignedDuration = SignedDuration::from_mins(30);
 
-struct RebuildSurvey<'s> {
-    arguments: &'s RebuildArguments,
-    directory: &'s RebuildDirectory,
-    kubeadm_version: String,
-    archive: Option<SourceArchive>,
-    saved: SavedMaster,
-}
-
-/// What first and further masters get alike.
-struct PreparedMaster {
-    machine: MachineIdentity,
-    kubeadm: KubeadmConfig,
-    pods: KubeadmMaster,
-    node: StoredNode,
+pub struct RebuildSurvey<'s> {
+    pub arguments: &'s RebuildArguments,
+    pub directory: &'s RebuildDirectory,
+    pub kubeadm_version: String,
+    pub archive: Option<SourceArchive>,
+    pub saved: SavedMaster,
 }
 
 pub async fn make_plan(
@@ -67,10 +59,15 @@ pub async fn make_plan(
     let carried = archive.as_ref().map(SourceArchive::files).transpose()?.unwrap_or_default();
     let saved = SavedMaster::read(carried, arguments)?;
     let survey = RebuildSurvey { arguments, directory, kubeadm_version, archive, saved };
-    match arguments.join {
-        None => survey.plan_first(cancel).await,
-        Some(first) => survey.plan_join(first).await,
-    }
+    let mut plan = match arguments.join {
+        None => survey.plan_first(cancel).await?,
+        Some(first) => survey.plan_join(first).await?,
+    };
+    let PreflightReport { blockers, warnings } =
+        kubeadm::check_machine(&plan, directory, &arguments.ignore_preflight_errors).await?;
+    plan.details.blockers = blockers;
+    plan.warnings.extend(warnings);
+    Ok(plan)
 }
 
 impl RebuildSurvey<'_> {
@@ -94,7 +91,7 @@ impl RebuildSurvey<'_> {
         let nodes = [&names[..], &[machine.name.as_str()]].concat();
         let cluster = StoredCluster::read_snapshot(&path, &nodes, self.saved.at_rest_keys()?)?;
         refuse_worker_name(&cluster, &machine.name, "")?;
-        let mut master = self.prepare(machine, &cluster, &names).await?;
+        let mut master = self.prepare(machine, &cluster, &names, &addresses).await?;
         let etcd = machine::etcd_directories(&master.pods)?;
         check_space(&etcd, snapshot.size).map_err(RebuildError::refused)?;
 
@@ -107,7 +104,9 @@ impl RebuildSurvey<'_> {
         let rebuilt = later.last_rebuild.as_ref().map(|rebuild| rebuild.api_server.clone());
         let api_servers = [old_endpoint.clone(), master.endpoint()?].into_iter().chain(rebuilt);
         let must_be_silent = sockets_of_masters(&peers, api_servers, master.api_server());
-        let doubt = doubt_endpoint(&master.endpoint()?, master.api_server(), &addresses);
+        let has_proxy = uses_local_proxy(&cluster, &old_endpoint);
+        let doubt = doubt_endpoint(&master.endpoint()?, master.api_server(), &master.lost);
+        let webhooks = blocking_webhooks(&cluster, &master.node.metadata.labels, master.api_server());
         let heard = later.last_rebuild.as_ref().map(|rebuild| rebuild.revision);
         let highest = highest_served((&self.arguments.state_dir, &etcd), &later.backups, heard);
         let first = FirstMaster {
@@ -122,6 +121,9 @@ impl RebuildSurvey<'_> {
         };
         let mut plan = self.complete(master, &cluster, MasterRole::First(Box::new(first)))?;
         plan.warnings.extend(doubt);
+        plan.details.uses_local_proxy = has_proxy;
+        plan.details.advice.extend(webhooks);
+        plan.details.changes.extend(cluster_changes(&plan, &cluster));
         let newest = later.newest_backup.filter(|_| !self.arguments.leave_location);
         plan.warnings.extend(newest.and_then(|newest| doubt_loss(newest, Timestamp::now())));
         Ok(RebuildPlan { must_be_silent, ..plan })
@@ -133,7 +135,8 @@ impl RebuildSurvey<'_> {
         for name in ["etcd/ca.crt", "etcd/ca.key"] {
             machine::add_file(&pki.join(name), self.saved.pki_file(name)?)?;
         }
-        kubeadm::issue_etcd_client(&pki, &self.kubeadm_version).await?;
+        let config = KubeadmConfig::for_certificates(&pki, &machine, &self.kubeadm_version);
+        kubeadm::run_phase("certs etcd-healthcheck-client", &config, self.directory).await?;
         let old = self.saved.pods.as_ref();
         let etcd_url = url_at(old.map_or(&[], |old| &old.discovery.advertise_client_urls), first, 2379);
         let (etcd, status) = etcd_member::fetch_joined(&etcd_url, &pki).await?;
@@ -141,7 +144,10 @@ impl RebuildSurvey<'_> {
         let registry = old.map_or_else(|| DEFAULT_REGISTRY.to_owned(), KubeadmMaster::registry);
         let nodes = [&names[..], &[machine.name.as_str()]].concat();
         let cluster = StoredCluster::fetch(&etcd, registry, &nodes, self.saved.at_rest_keys()?).await?;
-        let master = self.prepare(machine, &cluster, &names).await?;
+        let old_members = self.archive.iter().flat_map(|archive| &archive.manifest.cluster.members);
+        let old_peers: Vec<IpAddr> =
+            old_members.flat_map(|member| &member.peer_urls).filter_map(|url| address_in(url)).collect();
+        let master = self.prepare(machine, &cluster, &names, &old_peers).await?;
         etcd_member::refuse_known_member(&status, &machine::etcd_directories(&master.pods)?.own)?;
         refuse_living_node(&cluster, &master.machine.name)?;
         // A worker that has not reached the new masters yet runs, however old its lease is.
@@ -150,99 +156,21 @@ impl RebuildSurvey<'_> {
         let role = MasterRole::Joining { first_url: etcd_url.clone(), etcd_url, cluster_id: status.cluster_id.0 };
         self.complete(master, &cluster, role)
     }
-
-    async fn prepare(
-        &self,
-        machine: MachineIdentity,
-        cluster: &StoredCluster,
-        masters: &[&str],
-    ) -> Result<PreparedMaster, RebuildError> {
-        let Self { arguments, directory, kubeadm_version, archive: _, saved } = self;
-        let read_text = |path| std::fs::read(path).and_then(decode_text).map_err(RebuildError::unreadable(path));
-        let old_addresses = saved.pods.as_ref().map(own_addresses).unwrap_or_default();
-        let texts = [
-            arguments.kubeadm_config.as_deref().map(read_text).transpose()?,
-            saved.kubelet_config.as_ref().map(|text| replace_addresses(text, &old_addresses, machine.address)),
-            cluster.config_map_entry(KUBEADM_CONFIG, "ClusterConfiguration"),
-            cluster.config_map_entry(KUBELET_CONFIG, "kubelet"),
-        ];
-        let mut kubeadm =
-            KubeadmConfig::parse(texts.iter().flatten().map(String::as_str)).map_err(RebuildError::Refused)?;
-        kubeadm::check_version(kubeadm_version, kubeadm.version())?;
-        let masters: Vec<StoredNode> = masters.iter().filter_map(|name| cluster.node(name)).collect();
-        // The first master removes these Nodes, and may well be one of their machines.
-        let running = masters.iter().filter(|_| arguments.join.is_some());
-        let taken_ids: Vec<&str> = running.map(|node| node.spec.provider_id.as_str()).collect();
-        kubeadm.check_machine(&machine.name, machine::is_own, &taken_ids).map_err(RebuildError::Refused)?;
-        let node = common_settings(&masters);
-        kubeadm.set_machine(
-            &machine,
-            saved.pods.as_ref().and_then(|old| old.discovery.api_server_port),
-            &node.spec.taints,
-        );
-        kubeadm.set_node_address(&machine);
-        kubeadm.certify(saved.api_names.lines());
-        let model = match &saved.pods {
-            Some(old) => Ok(old.clone()),
-            None => KubeadmMaster::of_manifests(kubeadm::generate_manifests(&kubeadm, directory).await?),
-        };
-        let moved = model.and_then(|model| move_manifests(&saved.with_encryption(model)?, &machine));
-        let pods = moved.and_then(KubeadmMaster::of_manifests).map_err(RebuildError::Refused)?;
-        machine::refuse_old_data(&machine::etcd_directories(&pods)?)?;
-        Ok(PreparedMaster { machine, kubeadm, pods, node })
-    }
-
-    /// Adds the files, once they are seen to open this cluster.
-    fn complete(
-        &self,
-        master: PreparedMaster,
-        cluster: &StoredCluster,
-        role: MasterRole,
-    ) -> Result<RebuildPlan, RebuildError> {
-        let endpoint = master.endpoint()?;
-        let PreparedMaster { machine, mut kubeadm, pods, node } = master;
-        let ChosenFiles { new, kept, at_rest } = self.saved.choose_files(&pods, &HostRoot::default())?;
-        let mut warnings = Vec::new();
-        if let Some(trusted) = cluster.config_map_entry(ROOT_CA, "ca.crt") {
-            warnings.extend(self.saved.check_cluster_ca(&trusted)?);
-        }
-        warnings.extend(cluster.check_readable(&at_rest)?);
-        warnings.extend(self.archive.iter().flat_map(|archive| archive.warnings.clone()));
-        warnings
-            .extend(kept.iter().map(|path| format!("this machine keeps its own {}, not the backup's", path.display())));
-        warnings.extend(kubeadm.drop_missing_kubelet_files(|path| path.exists() || new.contains_key(path)));
-        warnings.extend(pods.discovery.not_covered);
-        if self.saved.pods.is_none() {
-            warnings
-                .push("the backup has no static pods, so kubeadm writes new ones, without your changes by hand".into());
-        }
-        Ok(RebuildPlan {
-            backup: self.archive.as_ref().map(SourceArchive::describe),
-            machine,
-            role,
-            endpoint,
-            must_be_silent: Vec::new(),
-            kubeadm,
-            files: new,
-            manifests: pods.manifests,
-            node: node.metadata,
-            warnings,
-        })
-    }
 }
 
-impl PreparedMaster {
-    fn api_server(&self) -> SocketAddr {
-        SocketAddr::new(self.machine.address, self.pods.discovery.api_server_socket().port())
-    }
-
-    fn endpoint(&self) -> Result<String, RebuildError> {
-        let own = self.api_server();
-        let shared = self.kubeadm.endpoint().map(|endpoint| endpoint_with_port(endpoint, own.port()));
-        shared
-            .unwrap_or_else(|| Ok(own.to_string()))
-            .map_err(|words| RebuildError::Refused(format!("controlPlaneEndpoint: {words}")))
-    }
+/// What the first node changes in the restored cluster besides the Nodes.
+fn cluster_changes(plan: &RebuildPlan, cluster: &StoredCluster) -> Vec<PlannedChange> {
+    let running = plan.first().into_iter().flat_map(|first| &first.running_backups);
+    let removed = running.filter_map(|key| key.rsplit('/').next());
+    let removed = removed.map(|name| format!("{name} is removed: it was still running. Its archive stays"));
+    let stored = cluster.config_map_entry(KUBEADM_CONFIG, "ClusterConfiguration").filter(|_| plan.has_new_endpoint());
+    let stored: Option<serde_json::Value> = stored.and_then(|text| serde_norway::from_str(&text).ok());
+    let uploaded = stored.map(|stored| field_changes(&stored, plan.kubeadm.cluster())).unwrap_or_default();
+    let changes = [
+        PlannedChange::new("ConfigMap kubeadm-config", uploaded),
+        PlannedChange::new("EtcdBackups", removed.collect()),
+    ];
+    changes.into_iter().flatten().collect()
 }
 
 /// A new cluster of etcd with this member alone.
@@ -256,18 +184,6 @@ fn order_alone(snapshot: &ProvenSnapshot, member: MemberAddress, highest_revisio
     }
 }
 
-fn doubt_endpoint(endpoint: &str, own: SocketAddr, old_masters: &[IpAddr]) -> Option<String> {
-    let endpoint: SocketAddr = endpoint.parse().ok()?;
-    if endpoint == own {
-        Some("the endpoint is this machine: workers lose the API whenever it is down, however many masters join".into())
-    } else if endpoint.ip() == own.ip() {
-        Some(format!("the endpoint has port {}, and this API server listens at {own}", endpoint.port()))
-    } else {
-        let words = format!("the endpoint is an old master's address. If no new one gets it, give --endpoint {own}");
-        old_masters.contains(&endpoint.ip()).then_some(words)
-    }
-}
-
 /// In a drill the real masters do not answer this machine, and only their backups show that they live.
 fn doubt_loss(newest_backup: Timestamp, now: Timestamp) -> Option<String> {
     (now.duration_since(newest_backup) < SUSPICIOUSLY_YOUNG).then(|| {
@@ -277,13 +193,6 @@ fn doubt_loss(newest_backup: Timestamp, now: Timestamp) -> Option<String> {
             age(newest_backup, now)
         )
     })
-}
-
-/// Where nodes were told to find the API when they joined.
-fn published_endpoint(cluster: &StoredCluster) -> Option<String> {
-    let kubeconfig: serde_json::Value =
-        serde_norway::from_str(&cluster.config_map_entry(CLUSTER_INFO, "kubeconfig")?).ok()?;
-    endpoint_with_port(kubeconfig["clusters"][0]["cluster"]["server"].as_str()?, 443).ok()
 }
 
 /// Machines that are cloned from one image often have one name.

@@ -207,6 +207,12 @@ spec:
               # Where the agent looks for it, wherever it is on the host.
               mountPath: /host/var/lib/kubelet/config.yaml
               readOnly: true
+            {{- if ne (clean $agent.host.kubeletConfig) "/var/lib/kubelet/config.yaml" }}
+            - name: kubelet-config
+              # Where the agent looks for it if it can see the kubelet's --config flag.
+              mountPath: /host{{ $agent.host.kubeletConfig }}
+              readOnly: true
+            {{- end }}
             {{- end }}
             - name: state
               mountPath: {{ $stateDir }}

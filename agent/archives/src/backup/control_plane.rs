@@ -11,11 +11,12 @@ use lifeboat_crds::control_plane::{ControlPlaneFacts, ManifestControlPlane};
 use lifeboat_crds::{Reason, TaskError};
 use lifeboat_etcd::client::MemberClient;
 use lifeboat_master::data_volume::at_rest::{AtRestKeys, DecryptError};
-use lifeboat_master::data_volume::stored_object::is_encrypted;
+use lifeboat_master::data_volume::stored_object::{decode_object, is_encrypted};
+use lifeboat_master::host::kubelet::kubelet_arguments;
 use lifeboat_master::kubeadm::files::{CollectedFiles, HostFiles, collect_files, essential_files};
 use lifeboat_master::kubeadm::keys::{check_authorities, signing_key_id};
 use lifeboat_master::kubeadm::master::{AUTHORITIES, KubeadmMaster};
-use lifeboat_master::kubeadm::stored::KUBEADM_CONFIG;
+use lifeboat_master::kubeadm::stored::{KUBEADM_CONFIG, StoredConfigMap};
 use serde_json::Value;
 
 use super::{BackupLocationOpener, BackupRunner, on_thread};
@@ -71,7 +72,10 @@ impl BackupRunner {
         let unencrypted = "they are only stored encrypted. Set spec.encryption.recipients of the location";
         let recipients = recipients.ok_or_else(|| left_out(Reason::EncryptionKeyMissing, &unencrypted))?;
         let root = self.host.root.clone();
-        let collected = on_thread("reading the master's files", move || (collect_files(&master, &root), master)).await;
+        let collected = on_thread("reading the master's files", move || {
+            (collect_files(&master, &root, &kubelet_arguments(&root)), master)
+        })
+        .await;
         let (mut collected, master) = collected.map_err(|error| left_out(Reason::HostFailed, &error))?;
         let data = seal_what_fits(&mut collected, &essential_files(&master), |files| seal_files(files, recipients));
         let data = data.map_err(|error| left_out(Reason::FilesMissing, &error))?;
@@ -86,8 +90,10 @@ impl BackupRunner {
                 false => Ok(None),
             },
             async { self.check_signing_key(&signing_key_id(&master, &files).map_err(wrong)?).await }.await,
-            async { check_secrets(etcd, &master.registry(), revision, &at_rest?).await }.await,
-            check_kubeadm_config(etcd, &master.registry()).await,
+            async { check_secrets(etcd, &master.registry(), revision, at_rest.as_ref().map_err(Clone::clone)?).await }
+                .await,
+            check_kubeadm_config(etcd, &master.registry(), at_rest.as_ref().ok()).await,
+            master.rebuild_obstacle().map_or(Ok(None), |obstacle| Err(TaskError::new(Reason::NotSupported, obstacle))),
             // Last: it never ends, and must not hide a shortfall that can be mended.
             check_external_keys(&external),
         ];
@@ -184,13 +190,35 @@ fn check_external_keys(keys: &[String]) -> KeyCheck {
     Err(TaskError::new(Reason::NotSupported, words))
 }
 
-async fn check_kubeadm_config(etcd: &MemberClient, registry: &str) -> KeyCheck {
+async fn check_kubeadm_config(etcd: &MemberClient, registry: &str, keys: Option<&AtRestKeys>) -> KeyCheck {
     let words = "the cluster has no ConfigMap kubeadm-config. Keep its ClusterConfiguration yourself, for `lifeboat \
                  rebuild --kubeadm-config`";
-    match etcd.bounded(etcd.inner().get(format!("{registry}{KUBEADM_CONFIG}"), None)).await {
-        Ok(found) if found.kvs().is_empty() => Err(TaskError::new(Reason::FilesMissing, words)),
-        Ok(_) | Err(_) => Ok(None),
+    let Ok(found) = etcd.bounded(etcd.inner().get(format!("{registry}{KUBEADM_CONFIG}"), None)).await else {
+        return Ok(None);
+    };
+    let stored = found.kvs().first().ok_or_else(|| TaskError::new(Reason::FilesMissing, words))?;
+    // Unusable keys are a shortfall of their own.
+    let Some(keys) = keys else { return Ok(None) };
+    let config_map =
+        keys.decrypt(stored.key(), stored.value()).ok().and_then(|plain| decode_object::<StoredConfigMap>(&plain));
+    check_cluster_configuration(
+        config_map.as_ref().and_then(|map| map.data.get("ClusterConfiguration")).map(String::as_str),
+    )
+}
+
+fn check_cluster_configuration(text: Option<&str>) -> KeyCheck {
+    let config: Value = text.and_then(|text| serde_norway::from_str(text).ok()).unwrap_or_default();
+    if config["kind"] != "ClusterConfiguration" {
+        let message = "a rebuild could not read the ClusterConfiguration in the ConfigMap kubeadm-config: it is \
+                       invalid, or encrypted with a KMS. Keep a copy for `lifeboat rebuild --kubeadm-config`";
+        return Err(TaskError::new(Reason::FilesMissing, message));
     }
+    if config["etcd"]["external"].is_object() {
+        let message = "kubeadm-config sets etcd.external, and `lifeboat rebuild` supports only an etcd that kubeadm \
+                       manages. Plan to set up the nodes yourself and to restore with --without-data";
+        return Err(TaskError::new(Reason::NotSupported, message));
+    }
+    Ok(None)
 }
 
 /// Decrypts Secrets that have not changed after `revision`, and so are in the snapshot byte for byte: the oldest, which
@@ -251,6 +279,15 @@ mod tests {
         assert_eq!(sealed.as_deref(), Some(r#"["/audit", "/ca.key"]"#));
         assert_eq!(missing, ["/geo (no room left in the backup)", "/map (no room left in the backup)"]);
         assert_eq!(seal_within(499).0, None);
+    }
+
+    #[test]
+    fn a_kubeadm_config_that_a_rebuild_would_refuse_is_a_shortfall() {
+        let reason = |text| check_cluster_configuration(text).err().map(|shortfall| shortfall.reason());
+        assert_eq!(reason(Some("kind: ClusterConfiguration\netcd: {local: {}}")), None);
+        assert_eq!(reason(Some("kind: ClusterConfiguration\netcd: {external: {}}")), Some(Reason::NotSupported));
+        assert_eq!(reason(Some("a: [")), Some(Reason::FilesMissing));
+        assert_eq!(reason(None), Some(Reason::FilesMissing));
     }
 
     #[test]

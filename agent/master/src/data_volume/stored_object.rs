@@ -36,6 +36,11 @@ pub fn read_object(value: &[u8]) -> Option<StoredObject> {
     }
 }
 
+/// A type that `decode_object` can read.
+pub trait StoredFields: Message + Default + serde::de::DeserializeOwned {}
+
+impl<T: Message + Default + serde::de::DeserializeOwned> StoredFields for T {}
+
 /// Reads the fields that `T` has, from whichever encoding.
 pub fn decode_object<T: Message + Default + serde::de::DeserializeOwned>(value: &[u8]) -> Option<T> {
     match value.strip_prefix(PROTOBUF) {

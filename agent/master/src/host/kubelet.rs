@@ -13,12 +13,14 @@ use super::optional_file::none_if_missing;
 pub const CONFIG: &str = "/var/lib/kubelet/config.yaml";
 pub const DEFAULT_MANIFEST_DIR: &str = "/etc/kubernetes/manifests";
 /// Where a kubelet that does not run is told what to run with, the later ones last on its command line.
-const UNITS: [&str; 7] = [
+const UNITS: [&str; 8] = [
     "/lib/systemd/system/kubelet.service",
     "/lib/systemd/system/kubelet.service.d",
     "/etc/systemd/system/kubelet.service",
     "/etc/systemd/system/kubelet.service.d",
     "/var/lib/kubelet/kubeadm-flags.env",
+    // Kubespray's, and the only one of these that an agent sees by default.
+    "/etc/kubernetes/kubelet.env",
     "/etc/default/kubelet",
     "/etc/sysconfig/kubelet",
 ];

@@ -2,7 +2,7 @@
 //!
 //! Reads the host; blocking. docs/reference/control-plane-files.md is the promise of what is read.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -10,12 +10,12 @@ use std::path::{Path, PathBuf};
 use serde_norway::Value;
 
 use super::master::KubeadmMaster;
-use crate::host::arguments::parse_arguments;
+use super::mounts::{HostMount, MountContent, host_mounts, is_of_kubernetes, is_of_the_machine};
+use crate::host::arguments::{ServerArguments, parse_arguments};
 use crate::host::certificate::read_names;
 use crate::host::files::HostRoot;
 use crate::host::kubelet;
-use crate::host::servers::PROGRAMS;
-use crate::host::static_pod::{PodContainer, PodVolumeSource, StaticPod, normalized_path, parse_static_pod};
+use crate::host::static_pod::{PodContainer, StaticPod, normalized_path, parse_static_pod};
 
 /// Settings have some KiB; a larger file is data or a program.
 const LARGEST_FILE: u64 = 256 << 10;
@@ -26,26 +26,13 @@ const FILE_OVERHEAD: u64 = 1 << 10;
 /// No file of the master: what the API server's certificate is good for. kubeadm does not know names added by hand.
 pub const API_NAMES: &str = "/etc/kubernetes/apiserver-names.txt";
 
-/// What belongs to the machine and its system, not to the cluster.
-const OF_THE_MACHINE: [&str; 15] = [
-    "/dev",
-    "/proc",
-    "/sys",
-    "/run",
-    "/var/run",
-    "/var/log",
-    "/tmp",
-    "/lib",
-    "/etc/hosts",
-    "/etc/hostname",
-    "/etc/machine-id",
-    "/etc/resolv.conf",
-    "/etc/localtime",
-    "/etc/timezone",
-    "/etc/nsswitch.conf",
-];
-/// Mounted directories of which only what is named is read.
-const NOT_WHOLE: [&str; 3] = ["/etc/ssl", "/etc/pki", "/etc/ca-certificates"];
+/// No file of the node either: the kubelet's command line, one flag per line. Absent if it could not be seen.
+pub const KUBELET_FLAGS: &str = "/etc/kubernetes/kubelet-flags.txt";
+
+/// kubeadm does not record its `--patches` directory, so directories with "patch" in their name are taken from these.
+const PARENTS_OF_PATCHES: [&str; 3] = ["/etc/kubernetes", "/etc/kubernetes/kubeadm", "/etc/kubeadm"];
+/// Entries that are read below one directory. More would not fit, and symbolic links can form a loop.
+const MOST_ENTRIES: usize = 2000;
 /// How flags end that name what a server writes.
 const OUTPUT_FLAGS: [&str; 5] = ["dir", "log-path", "log-file", "log-outputs", "socket"];
 
@@ -94,14 +81,11 @@ pub struct CollectedFiles {
 }
 
 /// Static pods are put where kubeadm has them, wherever this kubelet looks.
-pub fn collect_files(master: &KubeadmMaster, root: &HostRoot) -> CollectedFiles {
-    let mut collector = FileCollector::run(master, root, HostFiles::new());
-    let settings = collector.take(Path::new(kubelet::CONFIG), false).map(HostFile::as_yaml).unwrap_or_default();
-    if let Some(authority) =
-        settings["authentication"]["x509"]["clientCAFile"].as_str().filter(|path| path.starts_with('/'))
-    {
-        collector.take(&normalized_path(Path::new(authority)), true);
-    }
+pub fn collect_files(master: &KubeadmMaster, root: &HostRoot, kubelet_flags: &ServerArguments) -> CollectedFiles {
+    let mut collector = FileCollector::new(master, root, HostFiles::new());
+    collector.take_pods(|collector, _, mount| collector.take_mounted(mount));
+    collector.take_kubelet(kubelet_flags);
+    collector.take_patches();
     if let Ok(names) = read_names(&root.resolve(&master.pki.join("apiserver.crt"))) {
         let lines: String = names.all().map(|name| name + "\n").collect();
         collector.collected.files.insert(API_NAMES.into(), HostFile::private(lines));
@@ -121,9 +105,20 @@ pub fn essential_files(master: &KubeadmMaster) -> Vec<PathBuf> {
     master.shared_keys().into_iter().chain(signing_key).chain(encryption).chain(pods).collect()
 }
 
-/// `given`, and from this host whatever else the static pods need.
+/// `given`, and from this host whatever else a rebuild cannot start without. Other mounts do not count as missing:
+/// backups of release 0.2 lack everything outside of `/etc`, and no backup holds an empty directory.
 pub fn complete_files(master: &KubeadmMaster, root: &HostRoot, given: HostFiles) -> CollectedFiles {
-    FileCollector::run(master, root, given).collected
+    let mut collector = FileCollector::new(master, root, given);
+    collector.take_pods(|collector, pod, HostMount { path, content }| {
+        let is_in_every_backup =
+            path.starts_with("/etc") && !path.starts_with("/etc/ssl") && !path.starts_with("/etc/pki");
+        let is_needed = *content == MountContent::RequiredFile && (is_of_kubernetes(pod) || is_in_every_backup);
+        // The machine's own copy of a mounted file may be too large to be read, and serves the pod all the same.
+        if is_needed && !root.resolve(path).exists() {
+            collector.take(path, true);
+        }
+    });
+    collector.collected
 }
 
 struct FileCollector<'c> {
@@ -136,23 +131,31 @@ struct FileCollector<'c> {
 }
 
 impl<'c> FileCollector<'c> {
-    fn run(master: &'c KubeadmMaster, root: &'c HostRoot, files: HostFiles) -> Self {
+    fn new(master: &'c KubeadmMaster, root: &'c HostRoot, files: HostFiles) -> Self {
         let visited = master.issued_files().into_iter().collect();
         let collected = CollectedFiles { files, missing: Vec::new() };
         let mut collector = Self { master, root, visited, bytes: 0, collected };
         for path in master.shared_keys() {
             collector.take(&path, true);
         }
-        let mut pods: Vec<_> = master.manifests.values().filter_map(|text| parse_static_pod(text).ok()).collect();
-        // The control plane first, so that other pods cannot use up the room for its files.
-        pods.sort_by_key(|pod| !is_of_kubernetes(pod));
-        for pod in pods {
-            collector.take_pod(&pod);
-        }
         collector
     }
 
-    fn take_pod(&mut self, pod: &StaticPod) {
+    fn take_pods(&mut self, take_mount: impl Fn(&mut Self, &StaticPod, &HostMount)) {
+        let master = self.master;
+        let pods = master.manifests.values().filter_map(|text| Some((parse_static_pod(text).ok()?, text)));
+        let mut pods: Vec<_> = pods.collect();
+        // The control plane first, so that other pods cannot use up the room for its files.
+        pods.sort_by_key(|(pod, _)| !is_of_kubernetes(pod));
+        for (pod, text) in pods {
+            self.take_flags(&pod);
+            for mount in host_mounts(master, text) {
+                take_mount(self, &pod, &mount);
+            }
+        }
+    }
+
+    fn take_flags(&mut self, pod: &StaticPod) {
         // Kubernetes' own programs name all that they read. Others, such as haproxy, just find it mounted.
         let names_all = is_of_kubernetes(pod);
         for container in &pod.containers {
@@ -169,13 +172,6 @@ impl<'c> FileCollector<'c> {
                 }
             }
         }
-        for volume in pod.volumes.values() {
-            match volume {
-                PodVolumeSource::Host(path) if names_all && !self.root.resolve(path).is_file() => {}
-                PodVolumeSource::Host(path) => self.take_mounted(&normalized_path(path)),
-                PodVolumeSource::Other => {}
-            }
-        }
     }
 
     /// A file that the container knows as `path`, and those that it names in turn, as an AdmissionConfiguration does.
@@ -190,22 +186,71 @@ impl<'c> FileCollector<'c> {
         }
     }
 
-    /// A volume with settings: the file, or the files directly in the directory.
-    fn take_mounted(&mut self, path: &Path) {
-        let is_shared = self.master.pki.starts_with(path) || NOT_WHOLE.iter().any(|shared| path.starts_with(shared));
-        let is_given = self.collected.files.keys().any(|given| given.starts_with(path));
-        if !path.starts_with("/etc") || is_shared {
-            return;
+    fn take_mounted(&mut self, HostMount { path, content }: &HostMount) {
+        match content {
+            MountContent::RequiredFile => drop(self.take(path, true)),
+            MountContent::Settings => {
+                self.take(path, true);
+                self.take_below(path);
+            }
+            MountContent::NamedByFlags => drop(self.take(path, false)),
+            MountContent::Data => {}
         }
-        self.take(path, !is_given);
-        for entry in std::fs::read_dir(self.root.resolve(path)).into_iter().flatten().flatten() {
-            self.take(&path.join(entry.file_name()), false);
+    }
+
+    /// The files in a directory and in its subdirectories.
+    fn take_below(&mut self, top: &Path) {
+        let (mut paths, mut count) = (VecDeque::from(self.entries_of(top)), 0);
+        while let Some(path) = paths.pop_front() {
+            count += 1;
+            if count > MOST_ENTRIES {
+                return self.collected.missing.push(format!("{} (more than {MOST_ENTRIES} files)", top.display()));
+            }
+            self.take(&path, false);
+            paths.extend(self.entries_of(&path));
+        }
+    }
+
+    fn entries_of(&self, directory: &Path) -> Vec<PathBuf> {
+        let entries = std::fs::read_dir(self.root.resolve(directory)).into_iter().flatten().flatten();
+        let mut paths: Vec<_> = entries.take(MOST_ENTRIES + 1).map(|entry| directory.join(entry.file_name())).collect();
+        paths.sort();
+        paths
+    }
+
+    /// The configuration is stored at kubeadm's path, wherever this kubelet reads it: every release looks for it there.
+    fn take_kubelet(&mut self, flags: &ServerArguments) {
+        let path = normalized_path(Path::new(flags.get("config").unwrap_or(kubelet::CONFIG)));
+        self.take(&path, path != Path::new(kubelet::CONFIG));
+        if let Some(config) = self.collected.files.remove(&path) {
+            let settings = config.as_yaml();
+            self.collected.files.insert(kubelet::CONFIG.into(), config);
+            let authority = settings["authentication"]["x509"]["clientCAFile"].as_str();
+            if let Some(authority) = authority.filter(|path| path.starts_with('/')) {
+                self.take(&normalized_path(Path::new(authority)), true);
+            }
+        }
+        if let Some(directory) = flags.get("config-dir").map(Path::new).filter(|path| path.is_absolute()) {
+            self.take_mounted(&HostMount { path: normalized_path(directory), content: MountContent::Settings });
+        }
+        let lines: String = flags.pairs().map(|(flag, value)| format!("--{flag}={value}\n")).collect();
+        if !lines.is_empty() {
+            self.collected.files.insert(KUBELET_FLAGS.into(), HostFile::private(lines));
+        }
+    }
+
+    fn take_patches(&mut self) {
+        let is_named = |path: &PathBuf| path.file_name().is_some_and(|name| name.to_string_lossy().contains("patch"));
+        for parent in PARENTS_OF_PATCHES {
+            for directory in self.entries_of(Path::new(parent)).into_iter().filter(is_named) {
+                self.take_below(&directory);
+            }
         }
     }
 
     /// Gives the file at the first visit.
     fn take(&mut self, path: &Path, is_needed: bool) -> Option<&HostFile> {
-        if OF_THE_MACHINE.iter().any(|own| path.starts_with(own)) || self.visited.contains(path) {
+        if is_of_the_machine(path) || self.visited.contains(path) {
             return None;
         }
         let CollectedFiles { files, missing } = &mut self.collected;
@@ -227,10 +272,6 @@ impl<'c> FileCollector<'c> {
         self.visited.insert(path.to_owned());
         files.get(path)
     }
-}
-
-fn is_of_kubernetes(pod: &StaticPod) -> bool {
-    PROGRAMS.iter().any(|program| pod.container_running(program).is_some())
 }
 
 /// Values of the fields by which kubeconfigs and the configurations of Kubernetes and etcd name files.

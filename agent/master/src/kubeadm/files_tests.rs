@@ -9,6 +9,11 @@ const HAPROXY: &str = "apiVersion: v1\nkind: Pod\nspec:\n  containers: [{name: h
 
 /// What is collected besides keys and static pods, and what is missed, on a master with these flags and files.
 fn collect(flags: &[&str], more: &[(&str, &str)]) -> (Vec<String>, Vec<String>) {
+    let (files, missing) = collect_with_kubelet(flags, &[], more);
+    (files.keys().map(|path| path.display().to_string().replace("/etc/kubernetes/", "")).collect(), missing)
+}
+
+fn collect_with_kubelet(flags: &[&str], kubelet_flags: &[&str], more: &[(&str, &str)]) -> (HostFiles, Vec<String>) {
     let directory = tempfile::tempdir().unwrap();
     let root = HostRoot::new(directory.path());
     let write = |path: &Path, text: &str| {
@@ -27,17 +32,30 @@ fn collect(flags: &[&str], more: &[(&str, &str)]) -> (Vec<String>, Vec<String>) 
     let master =
         KubeadmMaster::read(&HostOptions { root: root.clone(), manifest_dir, ..HostOptions::default() }).unwrap();
     master.shared_keys().iter().chain(&master.issued_files()).for_each(|path| write(path, "key"));
-    let CollectedFiles { mut files, missing } = collect_files(&master, &root);
+    let kubelet_flags = ServerArguments::of_line(kubelet_flags.iter().map(|flag| (*flag).to_owned()));
+    let CollectedFiles { mut files, missing } = collect_files(&master, &root, &kubelet_flags);
 
     let bare = tempfile::tempdir().unwrap();
     let elsewhere = complete_files(&master, &HostRoot::new(bare.path()), files.clone());
-    // A mounted directory is not missed where some of its files are given.
-    let needed = missing.iter().filter(|words| !(words.starts_with("/etc/haproxy/") && words.contains("beyond")));
-    assert_eq!(elsewhere.missing.len(), needed.count(), "a bare machine misses {:?}", elsewhere.missing);
+    assert!(elsewhere.missing.len() <= missing.len(), "a bare machine misses {:?}", elsewhere.missing);
     assert!(essential_files(&master).iter().all(|path| files.contains_key(path)));
     let pods = master.manifests.keys().map(|name| Path::new(kubelet::DEFAULT_MANIFEST_DIR).join(name));
     assert!(master.shared_keys().into_iter().chain(pods).all(|path| files.remove(&path).is_some()));
-    (files.keys().map(|path| path.display().to_string().replace("/etc/kubernetes/", "")).collect(), missing)
+    (files, missing)
+}
+
+/// A pod with one volume. `mount` has further fields of its volumeMount.
+fn pod_mounting(host_path: &str, mount: &str) -> String {
+    format!(
+        "apiVersion: v1\nkind: Pod\nspec:\n  containers: [{{name: a, volumeMounts: [{{name: v, mountPath: /v, \
+         {mount}}}]}}]\n  volumes: [{{name: v, hostPath: {{{host_path}}}}}]\n"
+    )
+}
+
+fn master_with(more: &[(&str, &str)]) -> KubeadmMaster {
+    let manifests = [("etcd.yaml", ETCD), ("kube-apiserver.yaml", API_SERVER)];
+    let manifests = manifests.iter().chain(more).map(|(name, text)| ((*name).to_owned(), (*text).to_owned()));
+    KubeadmMaster::of_manifests(manifests.collect()).unwrap()
 }
 
 #[test]
@@ -89,4 +107,81 @@ fn another_pod_cannot_use_up_the_room_of_the_api_server() {
     more.extend(names.iter().map(|name| (name.as_str(), large.as_str())));
     let (files, missing) = collect(&["--token-auth-file=/etc/kubernetes/pki/tokens"], &more);
     assert!(files.contains(&"pki/tokens".to_owned()) && missing.len() == 2, "{missing:?}");
+}
+
+#[test]
+fn mounted_settings_are_saved_or_reported_wherever_they_are() {
+    for (host_path, mount, file, reported) in [
+        ("path: /opt/haproxy/haproxy.cfg, type: File", "", "/opt/haproxy/haproxy.cfg", "/opt/haproxy/haproxy.cfg"),
+        ("path: /opt/haproxy/", "", "/opt/haproxy/conf.d/api.cfg", "/opt/haproxy"),
+        ("path: /opt", "subPath: lb/lb.cfg", "/opt/lb/lb.cfg", "/opt/lb/lb.cfg"),
+        ("path: /etc/ssl/private/lb.pem", "", "/etc/ssl/private/lb.pem", "/etc/ssl/private/lb.pem"),
+        ("path: /usr/local/bin/check.sh, type: File", "", "/usr/local/bin/check.sh", "/usr/local/bin/check.sh"),
+        ("path: /var/lib/lb, type: DirectoryOrCreate", "readOnly: true", "/var/lib/lb/lb.cfg", "/var/lib/lb"),
+    ] {
+        let pod = pod_mounting(host_path, mount);
+        assert_eq!(collect(&[], &[("manifests/a.yaml", &pod), (file, "")]), (vec![file.to_owned()], vec![]));
+        assert_eq!(collect(&[], &[("manifests/a.yaml", &pod)]).1, [reported]);
+    }
+}
+
+#[test]
+fn mounted_data_and_system_directories_are_neither_saved_nor_reported() {
+    for (host_path, file) in [
+        ("path: /", "/swapfile"),
+        ("path: /usr", "/usr/notes"),
+        ("path: /lib/modules", "/lib/modules/a"),
+        ("path: /etc/ssl/certs", "/etc/ssl/certs/a.pem"),
+        ("path: /var/lib/lb", "/var/lib/lb/state"),
+        ("path: /data/lb, type: DirectoryOrCreate", "/data/lb/state"),
+        ("path: /opt/kms.sock, type: Socket", "/opt/other"),
+    ] {
+        let pod = pod_mounting(host_path, "");
+        assert_eq!(collect(&[], &[("manifests/a.yaml", &pod), (file, "")]), (vec![], vec![]), "{host_path}");
+    }
+}
+
+#[test]
+fn a_backup_without_mounts_outside_of_etc_can_still_be_rebuilt() {
+    let bare = tempfile::tempdir().unwrap();
+    let missing = |host_path: &str| {
+        let master = master_with(&[("a.yaml", &pod_mounting(host_path, ""))]);
+        let keys = master.shared_keys().into_iter().map(|path| (path, HostFile::private("key")));
+        complete_files(&master, &HostRoot::new(bare.path()), keys.collect()).missing
+    };
+    assert_eq!(missing("path: /opt/haproxy/haproxy.cfg, type: File"), [""; 0]);
+    assert_eq!(missing("path: /etc/empty, type: Directory"), [""; 0]);
+    assert_eq!(missing("path: /etc/haproxy/haproxy.cfg, type: File"), ["/etc/haproxy/haproxy.cfg"]);
+}
+
+#[test]
+fn the_configuration_that_the_kubelet_reads_is_saved_at_kubeadms_path() {
+    let flags = ["--config=/etc/kubernetes/kubelet.yaml", "--config-dir=/etc/kubelet.d"];
+    let others = [(kubelet::CONFIG, "maxPods: 1"), ("/etc/kubelet.d/10.conf", "")];
+    let (files, missing) = collect_with_kubelet(&[], &flags, &[others[0], others[1], ("kubelet.yaml", "maxPods: 2")]);
+    assert_eq!(
+        files.keys().collect::<Vec<_>>(),
+        ["/etc/kubelet.d/10.conf", KUBELET_FLAGS, kubelet::CONFIG].map(Path::new)
+    );
+    assert_eq!((files[Path::new(kubelet::CONFIG)].content.as_slice(), missing.len()), (&b"maxPods: 2"[..], 0));
+
+    let (files, missing) = collect_with_kubelet(&[], &flags, &others);
+    assert!(!files.contains_key(Path::new(kubelet::CONFIG)));
+    assert_eq!(missing, ["/etc/kubernetes/kubelet.yaml"]);
+}
+
+#[test]
+fn kubeadm_patches_are_saved() {
+    assert_eq!(collect(&[], &[("patches/etcd+merge.yaml", "{}")]).0, ["patches/etcd+merge.yaml"]);
+}
+
+#[test]
+fn etcd_setups_that_a_rebuild_cannot_adapt_are_obstacles() {
+    assert_eq!(master_with(&[]).rebuild_obstacle(), None);
+    let by_file = ETCD.replace("    - etcd\n", "    - etcd\n    - --config-file=/etc/kubernetes/pki/etcd/etcd.yaml\n");
+    assert!(master_with(&[("etcd.yaml", &by_file)]).rebuild_obstacle().unwrap().starts_with("etcd.yaml"));
+    let events = ETCD.replace(":23", ":24").replace("/var/lib/etcd", "/var/lib/etcd-events");
+    assert_eq!(master_with(&[("events.yaml", &events)]).rebuild_obstacle(), None);
+    let joined = events.replace("--initial-cluster=", "--initial-cluster=other=https://10.0.0.2:2480,");
+    assert!(master_with(&[("events.yaml", &joined)]).rebuild_obstacle().unwrap().starts_with("events.yaml"));
 }

@@ -89,6 +89,30 @@ impl KubeadmMaster {
         file.map_or_else(|| Ok(AtRestKeys::default()), |file| AtRestKeys::parse(&file.content))
     }
 
+    /// Why `lifeboat rebuild` could not bring these static pods up, whatever files it has.
+    pub fn rebuild_obstacle(&self) -> Option<String> {
+        // A rebuild reads and rewrites the manifest alone, not a file that etcd is configured by.
+        let alone = Self::of_manifests(self.manifests.clone()).ok().map(|master| master.discovery);
+        if alone.is_none_or(|etcd| etcd.volume.is_none() || etcd.data_dir.is_none() || etcd.name.is_none()) {
+            return Some(format!(
+                "{} does not set etcd's --name and --data-dir, so `lifeboat rebuild` cannot adapt it to a new node. \
+                 Set them as flags, as kubeadm does",
+                self.etcd.file
+            ));
+        }
+        let has_peers = |etcd: &ManifestServer| {
+            etcd.arguments.list("initial-cluster").len() > 1
+                || etcd.arguments.get("initial-cluster-state") == Some("existing")
+        };
+        ManifestServers::read(&self.manifests).other_etcds.into_iter().find(has_peers).map(|etcd| {
+            format!(
+                "{} runs a member of a second etcd cluster, which `lifeboat rebuild` does not set up. Plan to \
+                 re-create that cluster manually",
+                etcd.file
+            )
+        })
+    }
+
     fn pairs(&self, names: &[&str]) -> impl Iterator<Item = PathBuf> {
         names.iter().flat_map(|name| ["crt", "key"].map(|ending| self.pki.join(format!("{name}.{ending}"))))
     }

@@ -26,6 +26,22 @@ pub struct StoredNode {
     pub metadata: StoredNodeMetadata,
     #[prost(message, required, tag = "2")]
     pub spec: StoredNodeSpec,
+    #[prost(message, required, tag = "3")]
+    pub status: StoredNodeStatus,
+}
+
+#[derive(Clone, PartialEq, prost::Message, Deserialize)]
+#[serde(default)]
+pub struct StoredNodeStatus {
+    #[prost(message, repeated, tag = "5")]
+    pub addresses: Vec<StoredNodeAddress>,
+}
+
+#[derive(Clone, PartialEq, prost::Message, Deserialize)]
+#[serde(default)]
+pub struct StoredNodeAddress {
+    #[prost(string, tag = "2")]
+    pub address: String,
 }
 
 #[derive(Clone, PartialEq, prost::Message, Serialize, Deserialize)]
