@@ -121,6 +121,8 @@ new_names() {
   refused "meanwhile this cluster was rebuilt at $endpoint" at new-6 "$rebuild $from_store --approve"
   lose new-6
   refused "still answers at $endpoint" at new-4 "$rebuild $from_store --approve"
+  # kubeadm looks for the default route wherever it is given no address.
+  within new-5 ip route delete default
   began=$SECONDS
   at new-4 "$(printed --join "$said")" > /dev/null &
   joining=$!

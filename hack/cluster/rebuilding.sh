@@ -1,5 +1,5 @@
-# shellcheck shell=bash disable=SC2034 # read by rebuild-test.sh
-# What the parts of rebuild-test.sh share; read after journey.sh.
+# shellcheck shell=bash disable=SC2034 # read by rebuild-test.sh and journeys/rebuild.sh
+# What rebuild-test.sh and the journey `rebuild` share; read after journey.sh.
 program=${LIFEBOAT_BIN_DIR:-$root/target/$(uname -m)-unknown-linux-gnu/release}/lifeboat
 # What ships cannot be told to kill itself.
 killable=$root/target/debug/lifeboat
@@ -71,6 +71,7 @@ is_back() {
   [[ $(kubectl get node "${*: -1}" --output 'jsonpath={.spec.taints}') == *control-plane* ]] || fail "a master lacks its taint"
   [ "$(at "$1" "cd /etc/kubernetes/pki/etcd && curl --silent --http1.1 --cacert ca.crt --cert peer.crt --key peer.key https://$(address_of "$1"):2380/members" |
     jq --raw-output 'map(select(.isLearner | not).name) | sort | join(" ")')" = "$*" ] || fail "other voters than $*"
+  kubectl auth can-i get nodes --subresource proxy --as kube-apiserver-kubelet-client --quiet 2> /dev/null || fail "the API server may not reach kubelets"
   within "$1" grep -q kubelet-client-current.pem /etc/kubernetes/kubelet.conf || fail "the kubelet's certificate would not be renewed"
   lease() { kubectl --namespace kube-node-lease get lease $worker --output 'jsonpath={.spec.renewTime}'; }
   renewed=$(lease)

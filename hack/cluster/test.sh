@@ -4,6 +4,7 @@
 #
 # A journey is a file of journeys/: it finds Lifeboat installed with a good backup, leaves it so, prints what it measured, and fails
 # with words. They run one after the other in the order of their names; those after one that failed run all the same.
+# `rebuild` destroys the cluster, and always runs last.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/settings.sh"
@@ -11,6 +12,11 @@ what=$1
 shift
 [ $# -gt 0 ] || for file in "$here"/journeys/*.sh; do set -- "$@" "$(basename "$file" .sh)"; done
 for name in "$@"; do [ -f "$here/journeys/$name.sh" ] || die "no journey $name (have: $(cd "$here/journeys" && echo *.sh))"; done
+# The one journey that does not leave the cluster as it found it.
+if [[ " $* " == *" rebuild "* ]]; then
+  mapfile -t others < <(printf '%s\n' "$@" | grep -vx rebuild)
+  set -- "${others[@]}" rebuild
+fi
 began=$SECONDS
 
 if [ "$what" = test ]; then
