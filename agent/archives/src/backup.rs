@@ -56,7 +56,7 @@ use self::rehearsal::fetch_object_counts;
 use crate::archive::encode::PackingOptions;
 use crate::archive::encryption::{AgeRecipients, parse_recipients};
 use crate::archive::progress::{TaskProgress, TaskStage};
-use crate::archive::spool_space::RESERVE_PERCENT;
+use crate::archive::spool_space::spool_reserve;
 use crate::archive::transfer::{
     SnapshotTransfer, StartedUpload, TransferError, TransferredSnapshot, begin_upload, run_transfer,
 };
@@ -262,7 +262,7 @@ impl BackupRunner {
             },
             turn,
             spool_directory: self.spool_dir.join(format!("{}-{}", order.backup_id, order.attempt)),
-            spool_reserve_percent: RESERVE_PERCENT,
+            spool_reserve_bytes: spool_reserve(&self.spool_dir),
             spool_bytes: spec.limits.spool.bytes().unwrap_or(0),
             deadline,
         }

@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 use lifeboat_master::host::crashsafe::make_private_directory;
 use lifeboat_master::host::space::read_space;
 
-use super::spool_space::RESERVE_PERCENT;
 use crate::partial_file::PartialFile;
 
 /// Where the copy goes.
@@ -49,19 +48,20 @@ impl PlainCopy {
     }
 }
 
-/// Refuses bytes that would take the file system below the reserve at which backups cannot spool any more.
+/// Refuses bytes that would take the file system below its reserve.
 pub fn check_room_beside_spool(path: &Path, bytes: u64) -> Result<(), String> {
     let space = read_space(path).map_err(|error| format!("{}: {error}", path.display()))?;
-    let needed = bytes.saturating_add(space.total / 100 * RESERVE_PERCENT);
+    let needed = space.needed_for(bytes);
     if space.available >= needed {
         return Ok(());
     }
     Err(format!(
-        "the file system of {} has {} MiB free, and needs {} MiB, because {RESERVE_PERCENT} % of it are kept free for \
+        "the file system of {} has {} MiB free, and needs {} MiB, including {} MiB that are kept free for \
          etcd and backups: make room",
         path.display(),
         space.available >> 20,
         needed >> 20,
+        space.reserve() >> 20,
     ))
 }
 

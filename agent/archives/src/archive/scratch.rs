@@ -128,7 +128,7 @@ mod tests {
         SpoolLimits {
             directory: directory.join("run"),
             disk_bytes,
-            reserve_percent: 0,
+            reserve_bytes: 0,
             deadline: Instant::now() + Duration::from_secs(5),
         }
     }

@@ -30,7 +30,7 @@ pub enum SpoolError {
     /// Memory and disk were full until the deadline.
     #[error(
         "the store accepted data more slowly than etcd sent it, and the upload buffer (spool) in {directory} filled \
-         up ({} allowed; a fifth of its file system stays free): raise limits.spool, free space on this master, or \
+         up ({} allowed; a fifth of its file system stays free, at most 4 GiB): raise limits.spool, free space on this master, or \
          find out what slows the store down",
         Quantity::human(*.limit)
     )]
@@ -251,7 +251,7 @@ mod tests {
             directory: directory.join("run"),
             disk_bytes: (disk_parts * PART) as u64,
             // However full the disk of this machine is.
-            reserve_percent: 0,
+            reserve_bytes: 0,
             deadline: Instant::now() + deadline,
         };
         open_spool(limits, CancellationToken::new())
@@ -347,7 +347,7 @@ mod tests {
         let limits = SpoolLimits {
             directory: dir.path().join("run"),
             disk_bytes: 1 << 20,
-            reserve_percent: 101,
+            reserve_bytes: u64::MAX,
             deadline: Instant::now() + Duration::from_secs(30),
         };
         let (spool, _reader) = open_spool(limits, CancellationToken::new());

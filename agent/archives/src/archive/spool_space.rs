@@ -1,13 +1,18 @@
 //! The room that a spool may take: its bounds, its directory, and what stays free beside it. Parts and the index of
 //! HashKV share it.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use lifeboat_master::host::space::{FileSystemSpace, read_space};
+use lifeboat_master::host::space::read_space;
 use tokio::time::Instant;
 
 /// Percent of the file system that stay free: etcd may live on it.
-pub const RESERVE_PERCENT: u64 = 20;
+const RESERVE_PERCENT: u64 = 20;
+
+/// Bytes that a spool in this directory leaves free.
+pub fn spool_reserve(directory: &Path) -> u64 {
+    read_space(directory).map_or(u64::MAX, |space| space.reserve_of(RESERVE_PERCENT))
+}
 
 /// Bounds of a spool.
 #[derive(Clone, Debug)]
@@ -16,8 +21,8 @@ pub struct SpoolLimits {
     pub directory: PathBuf,
     /// Bytes on disk at most; 0 for none.
     pub disk_bytes: u64,
-    /// Percent of its file system that stay free, whoever fills it.
-    pub reserve_percent: u64,
+    /// Bytes of its file system that stay free, whoever fills it.
+    pub reserve_bytes: u64,
     /// When waiting for room ends, because etcd's transaction must.
     pub deadline: Instant,
 }
@@ -35,10 +40,5 @@ impl Drop for SpoolDirectory {
 
 /// Whether the file system keeps its reserve after so many more bytes.
 pub(super) fn has_room(limits: &SpoolLimits, bytes: u64) -> bool {
-    match read_space(&limits.directory) {
-        Ok(FileSystemSpace { available, total }) => {
-            available >= bytes.saturating_add(total / 100 * limits.reserve_percent)
-        }
-        Err(_) => false,
-    }
+    read_space(&limits.directory).is_ok_and(|space| space.available >= bytes.saturating_add(limits.reserve_bytes))
 }

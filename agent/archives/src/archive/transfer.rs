@@ -60,8 +60,8 @@ pub struct SnapshotTransfer {
     pub spool_directory: PathBuf,
     /// Bytes in it at most.
     pub spool_bytes: u64,
-    /// Percent of its file system that stay free.
-    pub spool_reserve_percent: u64,
+    /// Bytes of its file system that stay free.
+    pub spool_reserve_bytes: u64,
     /// When everything must be over.
     pub deadline: Instant,
 }
@@ -194,7 +194,7 @@ pub async fn run_transfer(
         turn,
         spool_directory,
         spool_bytes,
-        spool_reserve_percent,
+        spool_reserve_bytes,
         deadline,
     } = transfer;
     let stop = cancel.child_token();
@@ -219,7 +219,7 @@ pub async fn run_transfer(
         let limits = SpoolLimits {
             directory: spool_directory,
             disk_bytes: spool_bytes,
-            reserve_percent: spool_reserve_percent,
+            reserve_bytes: spool_reserve_bytes,
             deadline: Instant::now() + snapshot.limits.transfer - snapshot.limits.transfer / SPOOL_MARGIN,
         };
         let spool = open_spool(limits, stop.clone());

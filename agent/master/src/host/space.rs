@@ -5,6 +5,8 @@ use std::path::Path;
 
 /// Of a file system that is left free, in percent.
 const RESERVE_PERCENT: u64 = 5;
+/// No reserve is larger: on a large disk a percentage is far more than etcd needs to keep running.
+const LARGEST_RESERVE: u64 = 4 << 30;
 
 /// Space of a file system, bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,8 +26,14 @@ impl FileSystemSpace {
         self.available.saturating_sub(self.reserve())
     }
 
-    const fn reserve(self) -> u64 {
-        self.total / 100 * RESERVE_PERCENT
+    pub const fn reserve(self) -> u64 {
+        self.reserve_of(RESERVE_PERCENT)
+    }
+
+    /// So many percent of the file system, up to the largest reserve.
+    pub const fn reserve_of(self, percent: u64) -> u64 {
+        let share = self.total / 100 * percent;
+        if share < LARGEST_RESERVE { share } else { LARGEST_RESERVE }
     }
 }
 
@@ -53,5 +61,11 @@ mod tests {
         let space = FileSystemSpace { available: 7_000, total: 100_000 };
         assert_eq!((space.usable(), space.needed_for(space.usable())), (2_000, space.available));
         assert_eq!(FileSystemSpace { available: 1, ..space }.usable(), 0);
+    }
+
+    #[test]
+    fn a_large_disk_keeps_only_some_gibibytes_free() {
+        let space = FileSystemSpace { available: 10 << 30, total: 500 << 30 };
+        assert_eq!((space.usable(), space.reserve_of(20)), (6 << 30, 4 << 30));
     }
 }

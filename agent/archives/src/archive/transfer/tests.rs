@@ -49,7 +49,7 @@ impl TransferFixture {
             turn: Arc::clone(&self.turn).try_acquire_owned().unwrap(),
             spool_directory: self.spool.path().join("run"),
             spool_bytes: 1 << 30,
-            spool_reserve_percent: 0,
+            spool_reserve_bytes: 0,
             deadline: Instant::now() + Duration::from_secs(60),
         }
     }

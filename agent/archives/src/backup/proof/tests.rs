@@ -50,7 +50,7 @@ async fn a_value_larger_than_the_window_is_proven_from_a_read_back() {
         turn: Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap(),
         spool_directory: spool.path().join("run"),
         spool_bytes: 1 << 30,
-        spool_reserve_percent: 0,
+        spool_reserve_bytes: 0,
         deadline: bounds.deadline,
     };
     let place: Arc<dyn ObjectStore> = Arc::new(store.clone());
