@@ -82,7 +82,14 @@ impl StatusReporter {
     {
         let api: Api<K> = Api::namespaced(self.client.clone(), &self.namespace);
         let params = self.params();
-        bounded(api.patch_status(name, &params, &Patch::Apply(patch))).await
+        let mut patch = patch.clone();
+        loop {
+            let applied = bounded(api.patch_status(name, &params, &Patch::Apply(&patch))).await;
+            // A restore may have brought back the CRD of an older release, and its outcome must still be reported.
+            if !applied.as_ref().is_err_and(|error| remove_undeclared_field(&mut patch, &error.0)) {
+                return applied;
+            }
+        }
     }
 
     /// Applies an object itself.
@@ -98,6 +105,14 @@ impl StatusReporter {
     fn params(&self) -> PatchParams {
         PatchParams::apply(&self.manager).force()
     }
+}
+
+/// Removes the field that the API server names in `.status.a.b: field not declared in schema`, if the patch has it.
+fn remove_undeclared_field(patch: &mut Value, message: &str) -> bool {
+    let path = message.split_once(": field not declared in schema").and_then(|(before, _)| before.rsplit(' ').next());
+    let Some((parent, field)) = path.and_then(|path| path.rsplit_once('.')) else { return false };
+    let parent = patch.pointer_mut(&parent.replace('.', "/")).and_then(Value::as_object_mut);
+    parent.is_some_and(|parent| parent.remove(field).is_some())
 }
 
 async fn bounded<K>(call: impl Future<Output = kube::Result<K>>) -> Result<ReportOutcome, ReportError> {
