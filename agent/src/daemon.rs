@@ -14,6 +14,7 @@ mod opening;
 pub mod own_opening;
 mod readiness;
 mod rehearsal;
+mod replaced_settings;
 pub mod run;
 mod watch;
 pub mod worker;

@@ -9,6 +9,7 @@ mod install;
 mod kit;
 mod open_attached;
 mod open_command;
+mod open_encryption;
 mod recover_objects;
 mod restart_kubelet;
 mod restore_commands;

@@ -12,7 +12,8 @@ use lifeboat_archives::archives::{
 };
 use lifeboat_archives::partial_file::{PartialFile, PartialFileError};
 use lifeboat_crds::manifest::Manifest;
-use lifeboat_master::data_volume::identity::prefix_of_key;
+use lifeboat_master::data_volume::at_rest_samples::EncryptionSamples;
+use lifeboat_master::data_volume::stored_database::StoredDatabase;
 use lifeboat_master::host::arguments::ServerArguments;
 use lifeboat_master::host::shell_words::shell_path;
 use lifeboat_master::host::space::read_space;
@@ -20,18 +21,17 @@ use lifeboat_master::host::stop_flag::StopFlag;
 use lifeboat_master::host::tools::{EtcdMinorVersion, ask_version, find_restore_tool, find_server};
 use lifeboat_open::api_server::ReadingSettings;
 use lifeboat_open::directory::OpenedDirectory;
-use lifeboat_open::encryption::{find_socket, reach_plugins};
 use lifeboat_open::master::RunningApiServer;
 use lifeboat_open::memory::{available_memory, needed_memory};
 use lifeboat_open::opened::{CloseReason, OpenError, OpenPrograms, OpenRequest, OpenedBackup, SNAPSHOT, check_network};
 use lifeboat_restore::file::error::FileRestoreError;
 use lifeboat_restore::file::order::minor_of;
 use lifeboat_restore::file::proof::{ProvenSnapshot, prove_kept_file, proven_snapshot};
-use lifeboat_snapshot::visit_keys;
 use tokio_util::sync::CancellationToken;
 
 use crate::etcd_commands::{CommandError, check_kind, printable};
 use crate::open_attached::AgentAttachment;
+use crate::open_encryption::{EncryptionConfig, choose_encryption};
 
 const FILE: &str = "file";
 /// Where its directory is made, in the state directory.
@@ -61,7 +61,8 @@ pub struct OpenArguments {
     /// etcd's program, with etcdutl beside it, instead of those that Lifeboat installed.
     #[arg(long, value_name = "FILE")]
     etcd: Option<PathBuf>,
-    /// As the masters' API server had it, where none runs here.
+    /// The API server's encryption configuration at the time of the backup. [default: the current one, or the one in
+    /// the archive if that fits better]
     #[arg(long, value_name = "FILE")]
     encryption_provider_config: Option<PathBuf>,
     /// Directory of Lifeboat's state on this host: the copy is made in it, and removed at the end.
@@ -116,6 +117,8 @@ struct PlacedSnapshot {
     /// What the backup is called.
     name: String,
     proven: ProvenSnapshot,
+    /// The control-plane files of the archive, still encrypted.
+    files: Option<String>,
 }
 
 /// Opens a backup, and serves it until it is closed.
@@ -151,14 +154,23 @@ async fn open(arguments: &OpenArguments, cancel: &CancellationToken) -> Result<(
     check_network().map_err(refused)?;
     let running = RunningApiServer::find();
     let kube_apiserver = find_api_server(arguments.kube_apiserver.as_deref(), running.as_ref())?;
-    let encryption = read_encryption(arguments.encryption_provider_config.as_deref(), running.as_ref())?;
-    let master = running.map(|running| running.arguments).unwrap_or_default();
+    let given = arguments.encryption_provider_config.as_deref();
+    let current = EncryptionConfig::read(given, running.as_ref())?;
+    let master = running.as_ref().map(|running| running.arguments.clone()).unwrap_or_default();
     let directory = OpenedDirectory::make(&arguments.state_dir.join(DIRECTORY)).map_err(|error| {
         CommandError::Refused(format!("no directory can be made in {}: {error}", arguments.state_dir.display()))
     })?;
-    let PlacedSnapshot { name, proven } = place_snapshot(arguments, directory.path(), cancel).await?;
+    let PlacedSnapshot { name, proven, files } = place_snapshot(arguments, directory.path(), cancel).await?;
     let (etcd, restore_tool) = find_etcd(arguments, minor_of(&proven.database))?;
-    let etcd_prefix = find_prefix(directory.path().join(SNAPSHOT), &master).await?;
+    let (etcd_prefix, samples) = survey_snapshot(directory.path().join(SNAPSHOT), &master).await?;
+    let mut candidates = vec![current];
+    if given.is_none() {
+        candidates.extend(files.and_then(|files| EncryptionConfig::unseal(&files, arguments.unlock.path())).map(Some));
+        // A backup from before encryption was turned on needs no configuration.
+        candidates.push(None);
+    }
+    let chosen = choose_encryption(&samples, candidates)?;
+    let encryption = chosen.map(|config| config.reaching_plugins(running.as_ref())).transpose()?;
     let request = OpenRequest {
         name: name.clone(),
         directory,
@@ -193,25 +205,23 @@ fn opened_words(name: &str, kubeconfig: &Path, seconds: u64) -> String {
     )
 }
 
-/// Where the backup has its objects. An API server that looks elsewhere would show an empty cluster.
-async fn find_prefix(snapshot: PathBuf, master: &ServerArguments) -> Result<String, CommandError> {
-    let finding = tokio::task::spawn_blocking(move || -> Result<Vec<String>, String> {
-        let mut file = std::fs::File::open(snapshot).map_err(|error| error.to_string())?;
-        let mut prefixes = Vec::new();
-        let visited = visit_keys(&mut file, &mut |version| {
-            prefixes.extend(prefix_of_key(version.key).filter(|_| !version.is_tombstone));
-        });
-        visited.map_err(|error| error.to_string()).map(|()| prefixes)
+/// Where the backup has its objects, and how they are encrypted. An API server that looks elsewhere would show an empty
+/// cluster.
+async fn survey_snapshot(
+    snapshot: PathBuf,
+    master: &ServerArguments,
+) -> Result<(String, EncryptionSamples), CommandError> {
+    let configured = master.get("etcd-prefix").map(|prefix| format!("/{}", prefix.trim_matches('/')));
+    let reading = tokio::task::spawn_blocking(move || {
+        let database = StoredDatabase::open(&snapshot, configured.as_deref())?;
+        database.map(|database| database.samples().map(|samples| (database.registry, samples))).transpose()
     });
-    let found =
-        finding.await.map_err(|error| error.to_string()).and_then(|found| found).map_err(CommandError::Failed)?;
-    let told = master.get("etcd-prefix").map(|told| format!("/{}", told.trim_matches('/')));
-    let newest = found.last().ok_or_else(|| {
+    let found = reading.await.map_err(|error| CommandError::Failed(error.to_string()))?;
+    found.map_err(|error| CommandError::Failed(error.to_string()))?.ok_or_else(|| {
         CommandError::Refused(
             "the backup holds no objects of Kubernetes: `lifeboat etcd inspect` shows what is in its file".to_owned(),
         )
-    })?;
-    Ok(told.filter(|told| found.contains(told)).unwrap_or_else(|| newest.clone()))
+    })
 }
 
 fn find_api_server(given: Option<&Path>, running: Option<&RunningApiServer>) -> Result<PathBuf, CommandError> {
@@ -229,19 +239,6 @@ fn find_api_server(given: Option<&Path>, running: Option<&RunningApiServer>) -> 
                 .to_owned(),
         )),
     }
-}
-
-/// The encryption configuration, as it can be used from here.
-fn read_encryption(given: Option<&Path>, running: Option<&RunningApiServer>) -> Result<Option<String>, CommandError> {
-    let told =
-        running.and_then(|running| running.arguments.get("encryption-provider-config").map(|path| running.file(path)));
-    let Some(path) = given.map(Path::to_owned).or(told) else { return Ok(None) };
-    let unusable = |words: String| {
-        CommandError::Refused(format!("the encryption configuration {} cannot be used: {words}", path.display()))
-    };
-    let text = std::fs::read_to_string(&path).map_err(|error| unusable(error.to_string()))?;
-    let place_of = |socket: &str| find_socket(socket, |socket| running.map(|running| running.file(socket)));
-    reach_plugins(&text, place_of).map(Some).map_err(unusable)
 }
 
 /// etcd and the tool that makes its data.
@@ -306,7 +303,8 @@ async fn place_snapshot(
     };
     let FetchedArchive { found, facts, file } =
         fetch_archive(which, &arguments.unlock, target, cancel).await.map_err(explain_fetch)?;
-    Ok(PlacedSnapshot { name: found.manifest.backup_id.to_string(), proven: proven_snapshot(&file, facts)? })
+    let files = found.manifest.control_plane.and_then(|files| files.data);
+    Ok(PlacedSnapshot { name: found.manifest.backup_id.to_string(), proven: proven_snapshot(&file, facts)?, files })
 }
 
 /// Adds what to do, for somebody who may sit at a laptop.
@@ -338,7 +336,7 @@ async fn copy_file(file: &Path, snapshot: PathBuf, cancel: &CancellationToken) -
         Ok(proven)
     });
     let proven = copying.await.map_err(|error| CommandError::Failed(error.to_string()))??;
-    Ok(PlacedSnapshot { name, proven })
+    Ok(PlacedSnapshot { name, proven, files: None })
 }
 
 fn unwritten(error: PartialFileError) -> CommandError {

@@ -14,6 +14,7 @@ mod guard;
 mod join;
 mod local_cluster;
 mod preflight;
+mod reapply;
 mod run;
 mod run_member;
 mod start;
@@ -44,6 +45,8 @@ pub enum RestoreCommand {
     Release(cancel_or_release::RestoreRequestArguments),
     /// Commit or roll back a restore whose location is gone for good, using the journals of all masters.
     Decide(decide::DecideArguments),
+    /// Re-apply Lifeboat's schedules, locations and store credentials as they were before a restore.
+    Reapply(reapply::ReapplyArguments),
     /// Show or remove the old data that restores left on this master.
     Cleanup(cleanup::CleanupArguments),
     /// Manage the guard, which keeps a master that was off during a restore from starting its old data.
@@ -78,6 +81,7 @@ pub async fn run_restore_command(
         RestoreCommand::Cancel(arguments) => cancel_or_release::run(arguments, administrator::CANCEL, out).await,
         RestoreCommand::Release(arguments) => cancel_or_release::run(arguments, administrator::RELEASE, out).await,
         RestoreCommand::Decide(arguments) => decide::run(arguments, out).await,
+        RestoreCommand::Reapply(arguments) => reapply::run(arguments, out).await,
         RestoreCommand::Cleanup(arguments) => cleanup::run(arguments, out).await,
         RestoreCommand::Guard(command) => guard::run(command, out, cancel).await,
         RestoreCommand::Preflight(arguments) => preflight::run(arguments, out).await,

@@ -50,6 +50,8 @@ names! {
         NoQuorum,
         /// etcd has an alarm and accepts no writes.
         AlarmRaised,
+        /// A node's encryption configuration cannot read the backup's Secrets or other objects.
+        UnreadableData,
         /// The backup is of another cluster, as the request allows.
         AllowedOtherCluster,
         /// The manifest is not signed; the request trusts the snapshot by its SHA-256.
@@ -76,6 +78,18 @@ names! {
         SafetyBackup,
         /// The backup's database is near or above etcd's quota.
         NearQuota,
+        /// A node's encryption configuration cannot read objects of the backup, and the request allows that.
+        AllowedUnreadableData,
+        /// It could not be checked whether the backup's objects can be decrypted, for example because of a KMS.
+        EncryptionNotChecked,
+        /// The backup is of another version of Kubernetes than the control plane.
+        KubernetesVersionDiffers,
+        /// A certificate authority of the cluster was replaced after the backup.
+        CertificatesDiffer,
+        /// The backup lacks a ClusterRoleBinding that the current control plane needs.
+        MissingPermissions,
+        /// Lifeboat's own schedules, locations or store credentials are reverted too.
+        SettingsReverted,
         /// Nobody can find this out without the API. Only in plans of `lifeboat restore start`.
         Unknown,
     }
@@ -103,6 +117,7 @@ impl FindingKind {
             | Self::MasterBusy
             | Self::NoQuorum
             | Self::SafetyRefused
+            | Self::UnreadableData
             | Self::AlarmRaised => true,
             Self::AllowedOtherCluster
             | Self::TrustedByHand
@@ -116,6 +131,12 @@ impl FindingKind {
             | Self::WorkersByHand
             | Self::SafetyBackup
             | Self::NearQuota
+            | Self::AllowedUnreadableData
+            | Self::EncryptionNotChecked
+            | Self::KubernetesVersionDiffers
+            | Self::CertificatesDiffer
+            | Self::MissingPermissions
+            | Self::SettingsReverted
             | Self::Unknown => false,
         }
     }
@@ -130,6 +151,15 @@ impl Finding {
     /// Whether no approval helps. What is not known does.
     pub fn blocks(&self) -> bool {
         FindingKind::parse(&self.kind).is_none_or(FindingKind::blocks)
+    }
+
+    /// The same finding for a request that accepts unreadable data: that blocker becomes a warning.
+    #[must_use]
+    pub fn allowing_unreadable_data(self) -> Self {
+        if self.kind != FindingKind::UnreadableData.as_str() {
+            return self;
+        }
+        Self { kind: FindingKind::AllowedUnreadableData.as_str().to_owned(), ..self }
     }
 
     /// As it stands in a plan.

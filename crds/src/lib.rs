@@ -35,6 +35,7 @@ pub mod rehearsal;
 pub mod restore;
 pub mod schedule;
 mod schema;
+pub mod settings;
 pub mod signing;
 pub mod work;
 

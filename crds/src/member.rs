@@ -186,6 +186,19 @@ pub struct MemberFacts {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub unreachable_locations: Vec<UnreachableLocation>,
+    /// The encryption configuration of this node's API server, without its keys. Empty if it has none; absent if that
+    /// is not known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub encryption_at_rest: Option<Vec<EncryptionRule>>,
+}
+
+/// One entry of an API server's EncryptionConfiguration.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct EncryptionRule {
+    /// The resources that it applies to, such as secrets.
+    pub resources: Vec<String>,
+    /// Its providers: identity, kms:VERSION:NAME, or TYPE:v1:NAME#FINGERPRINT with 8 hex digits of a hash of the key.
+    pub providers: Vec<String>,
 }
 
 /// A location that cannot be reached from a host.
@@ -242,7 +255,7 @@ impl MemberAgreement {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FreeBytes {
-    /// On the file system of etcd's data directory, minus the 5 % of it that a restore leaves free.
+    /// On the file system of etcd's data directory, minus what a restore leaves free: 5 %, at most 4 GiB.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub data_dir: Option<i64>,
     /// On the file system where the agent buffers uploads (the spool).

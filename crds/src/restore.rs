@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::identifier::NodeName;
 use crate::quantity::Quantity;
 use crate::reference::{KeySelector, ObjectName};
+use crate::settings::RevertedSetting;
 use crate::work::{Assignment, Execution, TaskError};
 use crate::{Condition, Time};
 
@@ -86,6 +87,10 @@ pub struct EtcdRestoreSpec {
     /// Cancels the restore; honoured until the masters have decided to commit or roll back.
     #[serde(default)]
     pub cancel: bool,
+    /// Restore even if a node's encryption configuration cannot read the backup's Secrets or other objects. Turns the
+    /// blocker UnreadableData into a warning.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub allow_unreadable_data: bool,
 }
 
 fn default_attempt() -> i32 {
@@ -429,6 +434,14 @@ pub struct PlanReport {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub findings: Vec<Finding>,
+    /// More warnings for the plan. An older operator ignores these, whereas an unknown kind in findings blocks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64))]
+    pub warnings: Vec<Finding>,
+    /// Lifeboat's own settings that the restore reverts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 200))]
+    pub reverted_settings: Vec<RevertedSetting>,
 }
 
 /// A member, as etcd lists it.
@@ -505,6 +518,10 @@ pub struct RestorePlan {
     /// Volumes that need a restore of their own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub persistent_volumes: Option<AffectedVolumes>,
+    /// Lifeboat's own settings that the restore reverts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 200))]
+    pub reverted_settings: Vec<RevertedSetting>,
     /// Free space needed on each master's file system for etcd's data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disk_needed: Option<Quantity>,
@@ -590,7 +607,7 @@ pub struct DataLoss {
     /// Time of the plan.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<Time>,
-    /// Number of revisions between the backup and the plan.
+    /// Number of revisions between the backup and the plan, without those that restores skipped.
     pub revisions: i64,
 }
 

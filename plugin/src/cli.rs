@@ -164,6 +164,17 @@ pub enum PluginRestoreCommand {
         /// Name of the EtcdRestore.
         restore: String,
     },
+    /// Re-apply Lifeboat's schedules, locations and store credentials as they were before a restore.
+    ///
+    /// Also deletes the schedules and locations that the restore brought back; their archives are kept. Reads the old
+    /// data on the control-plane nodes, so run it before `lifeboat restore cleanup`.
+    Reapply {
+        /// Name of the EtcdRestore.
+        restore: String,
+        /// Show what would be changed, and change nothing.
+        #[arg(long)]
+        dry_run: bool,
+    },
 }
 
 /// Which backup is opened, and how.
@@ -314,6 +325,10 @@ pub struct PlanRestoreArguments {
     #[arg(long, value_name = "SECRET/KEY", requires = "source", conflicts_with = "member",
         value_parser = parse_secret_key)]
     pub identity_secret: Option<SecretKey>,
+    /// Restore even if the encryption configuration cannot read the backup's Secrets or other objects. Also works for
+    /// an EtcdRestore that exists.
+    #[arg(long, conflicts_with = "member")]
+    pub allow_unreadable_data: bool,
     /// How to show the plan.
     #[command(flatten)]
     pub output: OutputArguments,

@@ -59,6 +59,10 @@ impl ClusterConnection {
         Self { client, namespace }
     }
 
+    pub const fn client(&self) -> &Client {
+        &self.client
+    }
+
     /// The time by the API server's clock: that of this machine may be wrong.
     pub async fn time(&self) -> Result<Timestamp, CommandFailure> {
         let unreachable = CommandFailure::Unreachable;

@@ -24,7 +24,7 @@ use crate::progress::{ProgressMoment, ProgressPrinter};
 /// Labels of agents' pods.
 const AGENTS: &str = "app.kubernetes.io/part-of=lifeboat,app.kubernetes.io/component=agent";
 /// An agent says something every ten seconds.
-const SILENCE: Duration = Duration::from_secs(60);
+pub const SILENCE: Duration = Duration::from_secs(60);
 
 /// How a backup is to be opened.
 #[derive(Clone, Debug)]
@@ -162,7 +162,7 @@ fn choose_master(members: &[EtcdMember], wanted: Option<&str>) -> Result<Opening
 }
 
 /// The pod of a master's agent.
-async fn agent_on(cluster: &ClusterConnection, node: &str) -> Result<String, CommandFailure> {
+pub async fn agent_on(cluster: &ClusterConnection, node: &str) -> Result<String, CommandFailure> {
     let pods = cluster.read::<Pod>(AGENTS).await?.items;
     let is_there = |pod: &&Pod| {
         let runs = pod.status.as_ref().and_then(|status| status.phase.as_deref()) == Some("Running");

@@ -1,6 +1,7 @@
 //! `restore`: a request, its plan, its approval, its end. All of it lies in an EtcdRestore; nothing is decided here.
 
 mod plan_screen;
+mod reapply;
 mod request;
 mod watch;
 
@@ -9,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use kube::api::DynamicObject;
 use lifeboat_crds::condition::find;
+use lifeboat_crds::finding::{FindingKind, kind_of};
 use lifeboat_crds::restore::RestorePlan;
 use lifeboat_crds::{ConditionType, EtcdRestore, Reason};
 use lifeboat_decisions::restore::has_ended;
@@ -37,6 +39,7 @@ pub async fn run_restore(
         PluginRestoreCommand::Plan(arguments) => run_plan(cluster, arguments, width).await,
         PluginRestoreCommand::Approve { restore, code } => run_approve(cluster, restore, code.as_deref(), width).await,
         PluginRestoreCommand::Watch { restore } => watch::run_watch(cluster, restore.as_deref()).await,
+        PluginRestoreCommand::Reapply { restore, dry_run } => reapply::run_reapply(cluster, restore, *dry_run).await,
         PluginRestoreCommand::Cancel { restore } => run_cancel(cluster, restore).await,
     }
 }
@@ -72,10 +75,19 @@ fn plan_state(restore: &EtcdRestore) -> PlanState {
     match reason {
         _ if !is_seen => PlanState::Unseen,
         Some(Reason::AwaitingApproval | Reason::Running | Reason::Restored) => PlanState::Readable(true),
+        Some(Reason::PlanRefused) if has_overridden_blocker(restore) => {
+            PlanState::Awaited("the plan is being made again".into())
+        }
         Some(Reason::PlanRefused) => PlanState::Readable(false),
         _ if has_ended(restore) || is_true(restore, ConditionType::Stalled) => PlanState::Stuck(words.to_owned()),
         _ => PlanState::Awaited(words.to_owned()),
     }
+}
+
+/// A plan with blockers is shown until the next one is ready, also after the request has overridden them.
+fn has_overridden_blocker(restore: &EtcdRestore) -> bool {
+    let mut blockers = plan_of(restore).into_iter().flat_map(|plan| &plan.blockers);
+    restore.spec.allow_unreadable_data && blockers.any(|line| kind_of(line) == FindingKind::UnreadableData.as_str())
 }
 
 async fn run_plan(
@@ -88,7 +100,13 @@ async fn run_plan(
             cluster.create::<EtcdRestore>(object).await?;
             name
         }
-        None => arguments.restore.clone().unwrap_or_default(),
+        None => {
+            let name = arguments.restore.clone().unwrap_or_default();
+            if arguments.allow_unreadable_data {
+                cluster.patch::<EtcdRestore>(&name, json!({"spec": {"allowUnreadableData": true}})).await?;
+            }
+            name
+        }
     };
     let mut progress = ProgressPrinter::new();
     let begun = Instant::now();

@@ -20,5 +20,6 @@ pub mod plan;
 mod replacement;
 pub mod screen;
 pub mod selection;
+pub mod settings;
 pub mod two_clusters;
 mod volumes;

@@ -2,6 +2,8 @@
 //! down there of its changes. Nothing is decided and nothing restored here.
 
 pub mod at_rest;
+pub mod at_rest_rules;
+pub mod at_rest_samples;
 pub mod command_result;
 pub mod directories;
 pub mod error;
@@ -14,4 +16,6 @@ pub mod new_data;
 pub mod outage;
 pub mod released_run;
 pub mod shared_history;
+pub mod stored_database;
+pub mod stored_kinds;
 pub mod stored_object;

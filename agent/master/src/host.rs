@@ -1,6 +1,7 @@
 //! The master this agent runs on: what its files say, who it is, and the few files of our own on its disk.
 //! Only `crashsafe` writes, so that every file we leave on a host is whole or absent.
 
+pub mod api_server;
 pub mod arguments;
 pub mod certificate;
 pub mod child;

@@ -1,20 +1,20 @@
 //! The few objects that say how the cluster was set up, read from a snapshot or from the etcd that was rebuilt first.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::fs::File;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use etcd_client::{GetOptions, KeyValue, SortOrder, SortTarget};
+use etcd_client::{GetOptions, SortOrder, SortTarget};
 use lifeboat_crds::EtcdBackup;
 use lifeboat_etcd::client::MemberClient;
-use lifeboat_master::data_volume::at_rest::{AtRestKeys, DecryptError, key_label};
-use lifeboat_master::data_volume::identity::prefix_of_key;
+use lifeboat_master::data_volume::at_rest::{AtRestKeys, DecryptError};
+use lifeboat_master::data_volume::at_rest_rules::IDENTITY;
+use lifeboat_master::data_volume::at_rest_samples::{EncryptionSamples, Readability};
+use lifeboat_master::data_volume::stored_database::StoredDatabase;
 use lifeboat_master::data_volume::stored_object::{StoredFields, StoredObject, decode_object, read_object};
 use lifeboat_master::kubeadm::stored::{
     CLUSTER_INFO, KUBEADM_CONFIG, KUBELET_CONFIG, NODE_LEASES, NODES, ROOT_CA, StoredConfigMap, StoredNode,
 };
 use lifeboat_master::kubeadm::stored_admission::{DAEMON_SETS, MUTATING_WEBHOOKS, NAMESPACES, VALIDATING_WEBHOOKS};
-use lifeboat_snapshot::{StoredVersion, visit_keys, visit_versions};
 use serde_json::Value;
 
 use crate::error::RebuildError;
@@ -37,44 +37,26 @@ pub struct StoredCluster {
     registry: String,
     /// As etcd holds them, by their keys below `registry`.
     values: BTreeMap<String, Vec<u8>>,
-    /// One object, with its key in etcd, for each key that something is encrypted with.
-    samples: BTreeMap<String, (Vec<u8>, Vec<u8>)>,
-    /// The key that the newest Secret is encrypted with, which the API servers write with.
-    current_key: Option<String>,
+    samples: EncryptionSamples,
     keys: AtRestKeys,
 }
 
 impl StoredCluster {
-    /// Reads the file twice: only at its end is it known which version of an object is the last. Blocking.
+    /// Blocking.
     pub fn read_snapshot(path: &Path, nodes: &[&str], keys: AtRestKeys) -> Result<Self, RebuildError> {
-        let mut file = File::open(path).map_err(RebuildError::unreadable(path))?;
-        let (mut registry, mut newest) = (None, HashMap::new());
-        let listed = visit_keys(&mut file, &mut |version| {
-            registry = prefix_of_key(version.key).or(registry.take());
-            newest.insert(version.key.to_vec(), version.mod_revision);
-        });
-        listed.map_err(RebuildError::failed)?;
-        let registry = registry.ok_or_else(|| RebuildError::refused("the snapshot holds no objects of Kubernetes"))?;
-        let (wanted, mut values, mut samples) = (wanted_keys(nodes), BTreeMap::new(), BTreeMap::new());
-        let mut current_key = None;
-        let read = visit_versions(&mut file, &mut |StoredVersion { version, value, create_revision: _ }| {
-            let is_live = !version.is_tombstone && newest.get(version.key) == Some(&version.mod_revision);
-            let name = std::str::from_utf8(version.key).ok().and_then(|key| key.strip_prefix(&registry));
-            let Some(name) = name.filter(|_| is_live) else { return };
+        let database = StoredDatabase::open(path, None).map_err(RebuildError::failed)?;
+        let database = database.ok_or_else(|| RebuildError::refused("the snapshot holds no objects of Kubernetes"))?;
+        let (wanted, mut values) = (wanted_keys(nodes), BTreeMap::new());
+        let read = database.visit(|name, value| {
             if wanted.contains(name) || LISTED.iter().any(|prefix| name.starts_with(prefix)) {
                 values.insert(name.to_owned(), value.to_vec());
             } else if name.starts_with(LOCAL_PROXY_PODS) {
                 values.insert(LOCAL_PROXY_PODS.to_owned(), Vec::new());
             }
-            if name.starts_with(SECRETS) {
-                current_key = key_label(value);
-            }
-            if let Some(label) = key_label(value) {
-                samples.entry(label).or_insert_with(|| (version.key.to_vec(), value.to_vec()));
-            }
         });
         read.map_err(RebuildError::failed)?;
-        Ok(Self { registry, values, samples, current_key, keys })
+        let samples = database.samples().map_err(RebuildError::failed)?;
+        Ok(Self { registry: database.registry, values, samples, keys })
     }
 
     pub async fn fetch(
@@ -91,16 +73,18 @@ impl StoredCluster {
         let newest = GetOptions::new().with_prefix().with_sort(SortTarget::Mod, SortOrder::Descend).with_limit(1);
         let secret =
             etcd.bounded(etcd.inner().get(format!("{registry}{SECRETS}"), Some(newest))).await?.take_kvs().pop();
-        let current_key = secret.as_ref().and_then(|secret| key_label(secret.value()));
-        let samples = current_key.clone().zip(secret.map(KeyValue::into_key_value)).into_iter().collect();
-        Ok(Self { registry, values, samples, current_key, keys })
+        let mut samples = EncryptionSamples::default();
+        if let Some(secret) = secret {
+            samples.take(&registry, secret.key(), secret.value());
+        }
+        Ok(Self { registry, values, samples, keys })
     }
 
     #[cfg(test)]
     pub fn of_objects<const N: usize>(objects: [(&str, Value); N]) -> Self {
         let values = objects.map(|(name, object)| (name.to_owned(), object.to_string().into_bytes())).into();
         let (registry, keys) = (DEFAULT_REGISTRY.to_owned(), AtRestKeys::default());
-        Self { registry, values, samples: BTreeMap::new(), current_key: None, keys }
+        Self { registry, values, samples: EncryptionSamples::default(), keys }
     }
 
     pub fn has(&self, name: &str) -> bool {
@@ -145,19 +129,22 @@ impl StoredCluster {
     /// unreadable in the old cluster too, and must not keep it from coming back.
     pub fn check_readable(&self, keys: &AtRestKeys) -> Result<Vec<String>, RebuildError> {
         let mut warnings = Vec::new();
-        for (label, (path, value)) in &self.samples {
-            let object = String::from_utf8_lossy(path);
-            match keys.decrypt(path, value) {
-                Ok(_) => {}
-                Err(DecryptError::Kms(name)) => {
-                    warnings.push(format!("the KMS plugin {name} must run on this machine"))
+        for group in self.samples.check(keys) {
+            let warning = match group.problem() {
+                Some(problem) if group.label == IDENTITY => format!("{} cannot be read: {problem}", group.example),
+                Some(_) => format!("{} cannot be read: {}", group.example, DecryptError::NoKey(group.label.clone())),
+                None if group.readability == Readability::Kms => {
+                    let name = group.label.rsplit(':').next().unwrap_or_default();
+                    format!("the KMS plugin {name} must run on this machine")
                 }
-                Err(error @ DecryptError::NoKey(_)) if self.current_key.as_ref() == Some(label) => {
-                    return Err(RebuildError::Refused(format!(
-                        "{object} cannot be read: {error}. Give the old masters' file with --encryption-provider-config"
-                    )));
-                }
-                Err(error @ DecryptError::NoKey(_)) => warnings.push(format!("{object} cannot be read: {error}")),
+                None => continue,
+            };
+            if group.is_current && group.is_unreadable() {
+                let advice = "Give the old masters' file with --encryption-provider-config";
+                return Err(RebuildError::Refused(format!("{warning}. {advice}")));
+            }
+            if !warnings.contains(&warning) {
+                warnings.push(warning);
             }
         }
         Ok(warnings)

@@ -6,6 +6,7 @@
 #![cfg_attr(any(test, feature = "fixtures"), allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 pub mod cluster;
+pub mod contents;
 pub mod data_trees;
 pub mod file;
 pub mod guard;

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
-use lifeboat_crds::member::{ClientCertificateStatus, FreeBytes, LastRestore, MemberFacts, UnreachableLocation};
+use lifeboat_crds::member::{
+    ClientCertificateStatus, EncryptionRule, FreeBytes, LastRestore, MemberFacts, UnreachableLocation,
+};
 use lifeboat_crds::{Quantity, Time};
 use lifeboat_etcd::error::EtcdError;
 use lifeboat_etcd::status::MemberStatus;
@@ -43,6 +45,8 @@ pub struct MemberFactsInput<'a> {
     pub opening_port: Option<u16>,
     /// Locations that the executor of a restore cannot reach from the host.
     pub unreachable: Vec<UnreachableLocation>,
+    /// The API server's encryption configuration, if it is known.
+    pub encryption_at_rest: Option<Vec<EncryptionRule>>,
     /// Identity of the host.
     pub host_id: Option<&'a HostId>,
     pub agent_version: &'a str,
@@ -65,6 +69,7 @@ pub fn collect_facts(input: &MemberFactsInput<'_>) -> MemberFacts {
         restore_disabled,
         opening_port,
         unreachable,
+        encryption_at_rest,
         host_id,
         agent_version,
         now,
@@ -117,6 +122,7 @@ pub fn collect_facts(input: &MemberFactsInput<'_>) -> MemberFacts {
         restore_obstacle: restore_disabled.map(str::to_owned).or_else(|| restore_obstacle(discovery)),
         opening_port: opening_port.map(i32::from),
         unreachable_locations: unreachable.clone(),
+        encryption_at_rest: encryption_at_rest.clone(),
     }
 }
 

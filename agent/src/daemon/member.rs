@@ -11,11 +11,12 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Node;
 use kube::{Api, Client, ResourceExt};
 use lifeboat_archives::report::{ReportError, ReportOutcome, StatusReporter};
-use lifeboat_crds::member::{FreeBytes, MemberFacts};
+use lifeboat_crds::member::{EncryptionRule, FreeBytes, MemberFacts};
 use lifeboat_crds::{API_VERSION, EtcdMember, NodeName, whole_seconds};
 use lifeboat_etcd::client::{EtcdEndpoint, MemberClient};
 use lifeboat_etcd::error::EtcdError;
 use lifeboat_etcd::status::{MemberStatus, fetch_member};
+use lifeboat_master::host::api_server::LocalApiServer;
 use lifeboat_master::host::discovery::EtcdDiscovery;
 use lifeboat_master::host::files::{HostOptions, HostView, read_host};
 use lifeboat_master::host::guard_directory::GuardDirectory;
@@ -179,6 +180,7 @@ impl MemberKeeper {
             restore_disabled: self.restore_disabled.as_deref().or(waiting.as_deref()),
             opening_port: self.opening_port,
             unreachable: self.out_of_reach.list(),
+            encryption_at_rest: encryption_rules(&self.host, &discovery).await,
             host_id: Some(&self.host_id),
             agent_version: self.version,
             now,
@@ -245,6 +247,13 @@ impl MemberKeeper {
         }
         object
     }
+}
+
+/// What the API server of this node can decrypt, so that a plan that is made on another node can check it.
+async fn encryption_rules(host: &HostOptions, discovery: &EtcdDiscovery) -> Option<Vec<EncryptionRule>> {
+    let (root, discovery) = (host.root.clone(), discovery.clone());
+    let read = move || Some(LocalApiServer::find(&root, &discovery)?.at_rest_keys().ok()?.rules().to_vec());
+    tokio::task::spawn_blocking(read).await.ok()?
 }
 
 /// The version of an etcd that does not answer: the one that it told last, else the line that its data is of. A plan's

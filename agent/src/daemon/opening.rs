@@ -15,8 +15,10 @@ use kube::{Client, Resource, ResourceExt};
 use lifeboat_archives::location::LocationOpener;
 use lifeboat_crds::event::EventReason;
 use lifeboat_crds::opening::{OpeningAnswer, OpeningRequest, permitted_user};
+use lifeboat_crds::settings::{SettingsAnswer, SettingsRequest};
 use lifeboat_crds::{EtcdBackup, NodeName, label};
 use lifeboat_process::api_error::describe_api_error;
+use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
@@ -25,6 +27,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::host_opening::HostOpening;
+use super::replaced_settings::fetch_replaced_settings;
 
 /// Backups that are open at once: two can be compared.
 const AT_ONCE: usize = 2;
@@ -70,6 +73,14 @@ impl OpeningPort {
     }
 }
 
+/// The first line of a connection.
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum VisitorRequest {
+    Open(OpeningRequest),
+    Settings(SettingsRequest),
+}
+
 /// Someone who asks, or has a backup open.
 struct OpeningVisitor {
     from: BufReader<OwnedReadHalf>,
@@ -98,7 +109,11 @@ impl BackupOpener {
     async fn receive(&self, connection: TcpStream, turns: &Semaphore) {
         let (from, to) = connection.into_split();
         let mut visitor = OpeningVisitor { from: BufReader::new(from), to };
-        let Ok(request) = visitor.read_request().await else { return };
+        let request = match visitor.read_request().await {
+            Ok(VisitorRequest::Open(request)) => request,
+            Ok(VisitorRequest::Settings(request)) => return self.send_settings(request, &mut visitor).await,
+            Err(_) => return,
+        };
         let served = match turns.try_acquire() {
             Ok(_turn) => self.serve(&request, &mut visitor).await,
             Err(_) => Err(format!("{AT_ONCE} backups are open on {} already: choose another --master", self.node)),
@@ -108,6 +123,15 @@ impl BackupOpener {
             // Whoever left knows.
             let _ = visitor.tell(&OpeningAnswer::Refused { message }).await;
         }
+    }
+
+    async fn send_settings(&self, request: SettingsRequest, visitor: &mut OpeningVisitor) {
+        let fetching = fetch_replaced_settings(&self.opener, self.program.host.clone(), request);
+        let Ok(fetched) = visitor.wait_for(fetching).await else { return };
+        tracing::info!(refusal = fetched.as_ref().err(), "the settings from before a restore were requested");
+        let answer = fetched.map_or_else(|message| SettingsAnswer::Refused { message }, SettingsAnswer::Found);
+        // The plugin reports a lost connection.
+        let _ = visitor.tell(&answer).await;
     }
 
     /// Has a backup open until somebody ends it.
@@ -178,14 +202,14 @@ impl BackupOpener {
 }
 
 impl OpeningVisitor {
-    async fn read_request(&mut self) -> io::Result<OpeningRequest> {
+    async fn read_request(&mut self) -> io::Result<VisitorRequest> {
         let mut line = Vec::new();
         let mut limited = (&mut self.from).take(LONGEST_REQUEST);
         timeout(REQUEST_WITHIN, limited.read_until(b'\n', &mut line)).await??;
         Ok(serde_json::from_slice(&line)?)
     }
 
-    async fn tell(&mut self, answer: &OpeningAnswer) -> io::Result<()> {
+    async fn tell(&mut self, answer: &(impl Serialize + Sync)) -> io::Result<()> {
         let line = serde_json::to_string(answer)? + "\n";
         self.to.write_all(line.as_bytes()).await
     }

@@ -2,9 +2,15 @@
 
 use std::path::Path;
 
+use lifeboat_crds::restore::Finding;
+use lifeboat_decisions::restore::settings::{describe_setting, settings_finding};
+use lifeboat_decisions::screen::printable;
 use lifeboat_master::data_volume::identity::{ClusterEvidence, read_cluster_marks};
 use lifeboat_master::data_volume::layout::EtcdDirectories;
 use lifeboat_master::data_volume::shared_history::have_shared_history;
+use lifeboat_master::node::LocalMaster;
+use lifeboat_restore::cluster::findings::RequestForm;
+use lifeboat_restore::contents::{BackupInspection, InspectionRequest, inspect_file, not_inspected};
 use lifeboat_restore::file::error::FileRestoreError;
 
 use super::CommandError;
@@ -41,6 +47,30 @@ pub(super) fn check_cluster(file: &Path, place: &EtcdDirectories, other: Option<
         return Ok(());
     }
     Err(CommandError::Refused(words_of(&of_file, &here)))
+}
+
+/// Refuses a file that this node's API server could not read. Returns what else a plan would say about it.
+pub(super) fn check_contents(
+    file: &Path,
+    node: &LocalMaster,
+    allows_unreadable: bool,
+) -> Result<Vec<String>, CommandError> {
+    let request = InspectionRequest { form: RequestForm::Command, lost: Vec::new(), has_files: false };
+    let BackupInspection { mut findings, reverted_settings, has_encryption } = match inspect_file(file, node, &request)
+    {
+        Ok(inspection) => inspection,
+        Err(error) => return Ok(vec![not_inspected(&error.to_string()).line()]),
+    };
+    if allows_unreadable {
+        findings = findings.into_iter().map(Finding::allowing_unreadable_data).collect();
+    }
+    // On a node that was set up again, the configuration is often put in place only after the data.
+    if let Some(blocker) = findings.iter().find(|finding| finding.blocks() && has_encryption) {
+        return Err(CommandError::Refused(printable(&blocker.message)));
+    }
+    findings.extend(settings_finding(&reverted_settings, "lifeboat restore reapply"));
+    let settings = reverted_settings.iter().map(|setting| format!("reverted: {}", describe_setting(setting)));
+    Ok(findings.iter().map(Finding::line).chain(settings).map(|line| printable(&line)).collect())
 }
 
 fn words_of(of_file: &ClusterEvidence, here: &ClusterEvidence) -> String {

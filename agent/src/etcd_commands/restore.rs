@@ -81,6 +81,9 @@ pub struct EtcdRestoreArguments {
     /// none, because it holds no Kubernetes or is encrypted at rest.
     #[arg(long, value_name = "UID", requires = "file")]
     allow_other_cluster: Option<String>,
+    /// Restore even if this node's encryption configuration cannot read the file's Secrets or other objects.
+    #[arg(long, requires = "file")]
+    allow_unreadable_data: bool,
     /// Version of etcd on this master, if neither its image tag nor its data shows it.
     #[arg(long, value_name = "MINOR")]
     etcd_version: Option<EtcdMinorVersion>,
@@ -286,6 +289,7 @@ fn begin(
         lost: &arguments.lost,
         replace_order: arguments.replace_order,
         other_cluster: arguments.allow_other_cluster.as_deref(),
+        allows_unreadable_data: arguments.allow_unreadable_data,
         server: arguments.etcd_version,
         is_done_at_once: arguments.perform || is_awaited,
     };
@@ -386,6 +390,7 @@ fn words_of(
         if let Some(uid) = &arguments.allow_other_cluster {
             flags += &format!(" --allow-other-cluster {}", shell_word(uid));
         }
+        flags += if arguments.allow_unreadable_data { " --allow-unreadable-data" } else { "" };
         if let Some(version) = arguments.etcd_version {
             flags += &format!(" --etcd-version {version}");
         }

@@ -33,7 +33,7 @@ use rustix::fs::{Access, AtFlags, CWD, accessat};
 
 use super::CommandError;
 use super::backup::timestamped_name;
-use super::file_check::{check_cluster, check_kind};
+use super::file_check::{check_cluster, check_contents, check_kind};
 use super::followed_manifests::check_not_followed;
 use super::order_file::{OrderFile, was_followed};
 use super::output::ProgressLine;
@@ -50,6 +50,7 @@ pub struct StagingRequest<'w> {
     pub replace_order: bool,
     /// UID of another cluster whose file this may be; `none` for one without Kubernetes in it.
     pub other_cluster: Option<&'w str>,
+    pub allows_unreadable_data: bool,
     /// Version of etcd on this node, where the administrator tells.
     pub server: Option<EtcdMinorVersion>,
     pub is_done_at_once: bool,
@@ -130,6 +131,7 @@ pub fn stage_file(
         lost: _,
         replace_order: _,
         other_cluster,
+        allows_unreadable_data,
         server,
         is_done_at_once,
     } = wanted;
@@ -168,6 +170,7 @@ pub fn stage_file(
     }
     let proven = kept.proven;
     check_cluster(file, place, *other_cluster)?;
+    remarks.extend(check_contents(file, node, *allows_unreadable_data)?);
     remarks.extend(file_alarm_warning(&proven.database));
     let beside = match order {
         Some(path) if !path.exists() => {

@@ -44,7 +44,7 @@ use self::publish_order::{next_free_attempt, publish_order};
 pub use self::shown_plan::ShownPlan;
 use self::shown_plan::{check_approval, show_plan};
 use self::survey::StartSurvey;
-use self::wanted_backup::{check_restorable, skipped_newer_backup};
+use self::wanted_backup::{check_restorable, inspect_wanted, skipped_newer_backup};
 use super::follow::follow_restore;
 use crate::etcd_commands::{OutputFormat, parse_member};
 
@@ -72,6 +72,9 @@ pub struct RestoreStartArguments {
     /// kube-system in the backup.
     #[arg(long, value_name = "UID")]
     allow_other_cluster: Option<String>,
+    /// Restore even if the encryption configuration cannot read the backup's Secrets or other objects.
+    #[arg(long)]
+    allow_unreadable_data: bool,
     /// A member of the cluster, if etcd is not serving and the backup's list is outdated; once for each master.
     #[arg(long = "member", value_name = "NAME=PEERURL", value_parser = parse_member)]
     members: Vec<MemberAddress>,
@@ -138,7 +141,8 @@ impl SafetyChoice {
 }
 
 const AFTERWARDS: &str = "\nNow restart the kubelets of the workers. Persistent volumes were not restored: restore \
-                          them from their own backups.";
+                          them from their own backups.\nTo re-apply Lifeboat's settings from before the restore, run \
+                          `lifeboat restore reapply`.";
 
 pub async fn run(
     arguments: RestoreStartArguments,
@@ -157,7 +161,7 @@ pub async fn run(
     check_restorable(&shelf, &found.manifest, identity.as_ref().map(|text| text.as_slice())).await?;
     let newest = shelf.newest_of_all().await?.map(|newest| newest.manifest);
     let keys = HostRestoreKeys::of(&site, None).await;
-    let survey = StartSurvey::read(&site, (&shelf.store, &found.manifest), newest.as_ref(), &keys).await?;
+    let mut survey = StartSurvey::read(&site, (&shelf.store, &found.manifest), newest.as_ref(), &keys).await?;
     let serves = survey.facts.live.is_some();
 
     let refusal = find_safety_refusal(&arguments, &site, serves, &shelf).await?;
@@ -174,6 +178,11 @@ pub async fn run(
 
     let location = arguments.place.read_location_file()?.name();
     let request = request_of(&arguments, &found.manifest, &location, safety);
+    let backup = (&shelf, &found.manifest, identity.as_ref().map(|text| text.as_slice()));
+    match inspect_wanted(&site, backup, (&request.lost, serves), cancel).await? {
+        Ok(inspection) => survey.facts.inspection = Some(inspection),
+        Err(finding) => findings.push(finding),
+    }
     let mut plan = plan_restore(&request, &acknowledged(&arguments), &survey.facts, (&found, &location), findings);
     let ordered = plan.members.iter().find(|member| member.name == site.place.own.name);
     if let Err(moved) = check_peer_url(&site, ordered.map(|member| member.peer_url.as_str()), serves) {
@@ -287,6 +296,7 @@ fn acknowledged(arguments: &RestoreStartArguments) -> HostAcknowledgements {
         trusted: arguments.trust.clone(),
         cluster: arguments.allow_other_cluster.clone(),
         has_identity: arguments.unlock.path().is_some(),
+        unreadable_data: arguments.allow_unreadable_data,
     }
 }
 

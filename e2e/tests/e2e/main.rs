@@ -37,6 +37,7 @@ mod restore_by_object;
 mod restore_matrix;
 mod restore_member;
 mod restore_of_another;
+mod restore_plan;
 mod retention;
 mod scheduled_backup;
 mod sick_etcd;

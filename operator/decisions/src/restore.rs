@@ -19,6 +19,7 @@ mod outcome;
 pub mod plan_screen;
 mod planning;
 pub mod recreation;
+pub mod settings;
 mod source;
 mod versions;
 pub mod workers;
@@ -80,7 +81,8 @@ pub struct RestoreDecision {
 
 /// Decides upon a restore.
 pub fn decide_restore(observed: &ObservedRestore<'_>, now: Timestamp) -> RestoreDecision {
-    let EtcdRestoreSpec { cluster, member, approval: _, attempt: _, cancel: _ } = &observed.restore.spec;
+    let EtcdRestoreSpec { cluster, member, approval: _, attempt: _, cancel: _, allow_unreadable_data: _ } =
+        &observed.restore.spec;
     match (cluster, member) {
         (Some(request), _) => RestoreEvaluation::of(observed, RestoreTarget::Cluster(request), now).decide(),
         (None, Some(request)) => RestoreEvaluation::of(observed, RestoreTarget::Member(request), now).decide(),

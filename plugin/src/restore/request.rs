@@ -18,6 +18,7 @@ pub fn request(arguments: &PlanRestoreArguments, namespace: &str, now: Timestamp
         hold,
         identity_file,
         identity_secret,
+        allow_unreadable_data,
         output: _,
     } = arguments;
     let from = match (from_backup, from_schedule) {
@@ -31,7 +32,7 @@ pub fn request(arguments: &PlanRestoreArguments, namespace: &str, now: Timestamp
         }
         (None, None) => None,
     };
-    let spec = match (from, member) {
+    let mut spec = match (from, member) {
         (Some(from), _) => {
             let mut cluster = json!({"from": from});
             // What is not asked for is left to the API server's defaults.
@@ -52,6 +53,9 @@ pub fn request(arguments: &PlanRestoreArguments, namespace: &str, now: Timestamp
         (None, Some(node)) => json!({"member": {"nodeName": node}}),
         (None, None) => return None,
     };
+    if *allow_unreadable_data {
+        spec["allowUnreadableData"] = json!(true);
+    }
     let name = restore.clone().unwrap_or_else(|| format!("restore-{}", now.strftime("%Y%m%d-%H%M%S")));
     let object = json!({"apiVersion": API_VERSION, "kind": "EtcdRestore", "metadata": {"name": name,
         "namespace": namespace}, "spec": spec});

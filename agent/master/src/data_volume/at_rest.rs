@@ -11,9 +11,12 @@ use aes_gcm::AesGcm;
 use aes_gcm::aead::{Aead, Payload};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use lifeboat_crds::member::EncryptionRule;
 use serde_norway::Value;
+use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
+use super::at_rest_rules::{IDENTITY, StoredResource};
 use super::stored_object::{is_encrypted, read_object};
 use crate::host::encoding::decode_text;
 
@@ -33,6 +36,8 @@ const PROVIDERS: [(&str, Decryption); 3] =
 
 struct AtRestKey {
     prefix: String,
+    /// Its name in an [`EncryptionRule`].
+    provider: String,
     secret: Zeroizing<Vec<u8>>,
     decrypt: Decryption,
 }
@@ -42,6 +47,7 @@ struct AtRestKey {
 pub struct AtRestKeys {
     keys: Vec<AtRestKey>,
     kms_names: Vec<String>,
+    rules: Vec<EncryptionRule>,
 }
 
 impl AtRestKeys {
@@ -54,18 +60,49 @@ impl AtRestKeys {
         let document: Value = serde::Deserialize::deserialize(first).map_err(|_| unreadable())?;
         let resources = document["resources"].as_sequence().ok_or_else(unreadable)?;
         let mut parsed = Self::default();
-        for provider in resources.iter().flat_map(|resource| items(&resource["providers"])) {
-            parsed.kms_names.extend(provider["kms"]["name"].as_str().map(str::to_owned));
-            for (kind, decrypt) in PROVIDERS {
-                parsed.keys.extend(items(&provider[kind]["keys"]).filter_map(|key| {
-                    let prefix = format!("k8s:enc:{kind}:v1:{}:", key["name"].as_str()?);
-                    // Go's base64 skips the ends of lines.
-                    let secret = STANDARD.decode(key["secret"].as_str()?.replace(['\r', '\n'], "")).ok()?.into();
-                    Some(AtRestKey { prefix, secret, decrypt })
-                }));
-            }
+        for entry in resources {
+            let resources = items(&entry["resources"]).filter_map(Value::as_str).map(str::to_lowercase).collect();
+            let providers = items(&entry["providers"]).flat_map(|provider| parsed.add_provider(provider)).collect();
+            parsed.rules.push(EncryptionRule { resources, providers });
         }
         Ok(parsed)
+    }
+
+    /// Keeps the keys of a provider, and returns their names for an [`EncryptionRule`].
+    fn add_provider(&mut self, provider: &Value) -> Vec<String> {
+        let mut names = Vec::new();
+        if provider[IDENTITY].is_mapping() {
+            names.push(IDENTITY.to_owned());
+        }
+        if let Some(name) = provider["kms"]["name"].as_str() {
+            self.kms_names.push(name.to_owned());
+            names.push(format!("kms:{}:{name}", provider["kms"]["apiVersion"].as_str().unwrap_or("v1")));
+        }
+        for (kind, decrypt) in PROVIDERS {
+            for key in items(&provider[kind]["keys"]) {
+                // Go's base64 skips the ends of lines.
+                let secret =
+                    key["secret"].as_str().and_then(|text| STANDARD.decode(text.replace(['\r', '\n'], "")).ok());
+                let (Some(name), Some(secret)) = (key["name"].as_str(), secret.map(Zeroizing::new)) else { continue };
+                // Enough to tell two keys apart, and too little to recover one from.
+                let digest = Sha256::new().chain_update("lifeboat at rest").chain_update(secret.as_slice()).finalize();
+                let provider = format!("{kind}:v1:{name}#{}", hex::encode(&digest[..4]));
+                names.push(provider.clone());
+                self.keys.push(AtRestKey { prefix: format!("k8s:enc:{kind}:v1:{name}:"), provider, secret, decrypt });
+            }
+        }
+        names
+    }
+
+    /// The configuration without its keys.
+    pub fn rules(&self) -> &[EncryptionRule] {
+        &self.rules
+    }
+
+    /// The provider that is configured for `resource` and decrypts the value that etcd holds under `path`.
+    pub(super) fn find_provider(&self, resource: &StoredResource, path: &[u8], value: &[u8]) -> Option<String> {
+        let mut listed = self.keys.iter().filter(|key| resource.has_provider(&self.rules, |name| name == key.provider));
+        listed.find(|key| key.open(path, value).is_some()).map(|key| key.provider.clone())
     }
 
     /// The object that etcd holds under `path`.
@@ -75,11 +112,21 @@ impl AtRestKeys {
         if let Some(name) = self.kms_names.iter().find(is_of) {
             return Err(DecryptError::Kms(name.clone()));
         }
-        let try_key = |AtRestKey { prefix, secret, decrypt }: &AtRestKey| {
-            decrypt(secret, path, value.strip_prefix(prefix.as_bytes())?)
-        };
-        self.keys.iter().find_map(try_key).ok_or(DecryptError::NoKey(label))
+        self.keys.iter().find_map(|key| key.open(path, value)).ok_or(DecryptError::NoKey(label))
     }
+}
+
+impl AtRestKey {
+    fn open(&self, path: &[u8], value: &[u8]) -> Option<Vec<u8>> {
+        (self.decrypt)(&self.secret, path, value.strip_prefix(self.prefix.as_bytes())?)
+    }
+}
+
+/// The [`key_label`] of the values that a provider of an [`EncryptionRule`] writes.
+pub(super) fn label_of_provider(provider: &str) -> &str {
+    let name = provider.rsplit_once('#').map_or(provider, |(name, _fingerprint)| name);
+    // The name of a key may contain a colon, and a label ends there.
+    name.match_indices(':').nth(2).and_then(|(end, _)| name.get(..end)).unwrap_or(name)
 }
 
 /// Which key a value is encrypted with, such as `aescbc:v1:key1`; nothing for one in the clear.

@@ -67,6 +67,22 @@ pub fn read_names(path: &Path) -> Result<CertificateNames, CertificateError> {
     })
 }
 
+/// Who a client is for Kubernetes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CertificateSubject {
+    pub user: String,
+    pub groups: Vec<String>,
+}
+
+pub fn parse_subject(bytes: &[u8]) -> Result<CertificateSubject, String> {
+    parse_first(bytes, |certificate| {
+        let subject = certificate.subject();
+        let user = subject.iter_common_name().find_map(|name| name.as_str().ok()).ok_or("it has no common name")?;
+        let groups = subject.iter_organization().filter_map(|name| name.as_str().ok()).map(str::to_owned).collect();
+        Ok(CertificateSubject { user: user.to_owned(), groups })
+    })
+}
+
 fn address_of(bytes: &[u8]) -> Option<IpAddr> {
     let four = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
     four.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()

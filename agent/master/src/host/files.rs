@@ -247,7 +247,11 @@ fn ask_kublr(program: &Path) -> Option<String> {
     Some(String::from_utf8_lossy(&text).into_owned())
 }
 
-fn read_manifests(root: &HostRoot, directory: &Path, unreadable: &mut Vec<String>) -> BTreeMap<String, String> {
+pub(super) fn read_manifests(
+    root: &HostRoot,
+    directory: &Path,
+    unreadable: &mut Vec<String>,
+) -> BTreeMap<String, String> {
     let mut manifests = BTreeMap::new();
     let entries = match std::fs::read_dir(root.resolve(directory)) {
         Ok(entries) => entries,

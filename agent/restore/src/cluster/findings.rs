@@ -13,6 +13,11 @@ use lifeboat_master::host::fingerprint::ConfigFingerprints;
 use lifeboat_master::host::tools::is_from_3_5_10;
 use lifeboat_storage::ObjectKey;
 
+use crate::contents::BackupInspection;
+
+/// As many as the schema takes.
+const MOST_WARNINGS: usize = 64;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestForm {
     /// An EtcdRestore.
@@ -38,6 +43,8 @@ pub struct InspectionFacts<'a> {
     /// Why what opens the backup cannot be used; nothing where it can, or is not needed.
     pub identity: Option<String>,
     pub has_identity: bool,
+    /// Whether the snapshot itself was inspected, which is better than comparing fingerprints.
+    pub is_inspected: bool,
 }
 
 pub fn plan_findings(seen: &InspectionFacts<'_>) -> Vec<Finding> {
@@ -139,7 +146,7 @@ pub fn plan_findings(seen: &InspectionFacts<'_>) -> Vec<Finding> {
         find(Kind::MemberNotSettled, words);
     }
     let differ = |then: &Option<String>, now: &Option<String>| then.is_some() && now.is_some() && then != now;
-    if differ(&manifest.cluster.encryption_config_sha256, &fingerprints.encryption_config) {
+    if !seen.is_inspected && differ(&manifest.cluster.encryption_config_sha256, &fingerprints.encryption_config) {
         find(
             Kind::KeysDiffer,
             "the API server's encryption configuration has changed since the backup: without the old keys, Secrets \
@@ -151,7 +158,8 @@ pub fn plan_findings(seen: &InspectionFacts<'_>) -> Vec<Finding> {
         find(
             Kind::KeysDiffer,
             "the service-account keys have changed since the backup: tokens signed with the old keys are not \
-             accepted"
+             accepted. If the old keys were removed, re-create the Secrets of type kubernetes.io/service-account-token \
+             after the restore"
                 .to_owned(),
         );
     }
@@ -207,6 +215,14 @@ pub fn refused_safety(wanted: SafetyBackup, node: &str, refusal: &str, form: Req
     }
 }
 
+/// Adds what the inspection of the snapshot found.
+pub fn with_inspection(mut report: PlanReport, inspection: BackupInspection) -> PlanReport {
+    let (blockers, warnings): (Vec<_>, Vec<_>) = inspection.findings.into_iter().partition(Finding::blocks);
+    report.findings.extend(blockers);
+    report.warnings.extend(warnings.into_iter().take(MOST_WARNINGS));
+    PlanReport { reverted_settings: inspection.reverted_settings, ..report }
+}
+
 pub fn plan_report(
     manifest: &Manifest,
     location: &str,
@@ -235,6 +251,8 @@ pub fn plan_report(
         changes: Vec::new(),
         persistent_volumes: None,
         findings,
+        warnings: Vec::new(),
+        reverted_settings: Vec::new(),
     }
 }
 

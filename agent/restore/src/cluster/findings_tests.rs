@@ -35,6 +35,7 @@ fn kinds(found: &FoundManifest, alter: impl FnOnce(&mut InspectionFacts<'_>)) ->
         fingerprints: &fingerprints,
         identity: None,
         has_identity: false,
+        is_inspected: false,
     };
     alter(&mut seen);
     plan_findings(&seen).into_iter().map(|finding| finding.kind).collect()

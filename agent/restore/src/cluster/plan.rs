@@ -19,8 +19,9 @@ use lifeboat_etcd::status::{Member, MemberStatus};
 use lifeboat_master::data_volume::layout::MemberAddress;
 use lifeboat_master::host::fingerprint::ConfigFingerprints;
 
-use super::findings::{InspectionFacts, RequestForm, plan_findings, plan_report};
+use super::findings::{InspectionFacts, RequestForm, plan_findings, plan_report, with_inspection};
 use super::request::spec_of;
+use crate::contents::BackupInspection;
 
 /// Namespace of a restore that no object asked for.
 pub const NAMESPACE: &str = "host";
@@ -35,6 +36,7 @@ pub struct HostAcknowledgements {
     /// UID of the cluster whose backup this may be, where the data here does not tell its own.
     pub cluster: Option<String>,
     pub has_identity: bool,
+    pub unreadable_data: bool,
 }
 
 /// What a master finds out about itself.
@@ -50,6 +52,8 @@ pub struct HostPlanFacts {
     pub given_up_uids: Vec<String>,
     pub fingerprints: ConfigFingerprints,
     pub guarded_uid: Option<String>,
+    /// Absent if the snapshot could not be read.
+    pub inspection: Option<BackupInspection>,
     pub now: Timestamp,
 }
 
@@ -75,13 +79,18 @@ pub fn plan_restore(
         fingerprints: &facts.fingerprints,
         identity: None,
         has_identity: said.has_identity,
+        is_inspected: facts.inspection.is_some(),
     }));
     findings.extend(data_findings(facts, &manifest.cluster, said));
     findings.extend(left_out(request, facts, &members));
     let seen: Vec<TrackedAgent> = members.iter().map(|member| tracked(&member.name, own)).collect();
+    let mut inspection = facts.inspection.clone().unwrap_or_default();
+    if said.unreadable_data {
+        inspection.findings = inspection.findings.into_iter().map(Finding::allowing_unreadable_data).collect();
+    }
     let plan = compose_plan(&PlanInput {
         request,
-        report: &plan_report(manifest, location, (live, members), findings, now),
+        report: &with_inspection(plan_report(manifest, location, (live, members), findings, now), inspection),
         members: &seen,
         planner: PlanAuthor::Master { lost_quorum_acknowledged: said.lost_quorum },
         now,

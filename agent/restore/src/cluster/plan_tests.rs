@@ -51,6 +51,7 @@ impl HostPlanScenario {
                 given_up_uids: Vec::new(),
                 fingerprints: ConfigFingerprints::default(),
                 guarded_uid: None,
+                inspection: None,
                 now: *NOW,
             },
         }

@@ -49,7 +49,14 @@ pub fn request_of_host(order: &Order, location: &str) -> EtcdRestoreSpec {
 
 /// Not approved yet.
 pub fn spec_of(request: ClusterRestore, attempt: i32) -> EtcdRestoreSpec {
-    EtcdRestoreSpec { cluster: Some(request), member: None, approval: String::new(), attempt, cancel: false }
+    EtcdRestoreSpec {
+        cluster: Some(request),
+        member: None,
+        approval: String::new(),
+        attempt,
+        cancel: false,
+        allow_unreadable_data: false,
+    }
 }
 
 /// The spec that was kept, as JSON; nothing where none was, or it is too large to be told.

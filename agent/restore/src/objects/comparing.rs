@@ -1,62 +1,33 @@
-//! Brings a snapshot beside the running etcd, to count what changed. Reads the store and etcd; writes one file in this
-//! host's state, which goes again.
+//! Compares a snapshot with the running etcd, to count what changed. Reads both.
 
 use std::fs::File;
 use std::path::Path;
-use std::sync::Arc;
 
 use etcd_client::{GetOptions, SortOrder, SortTarget};
-use lifeboat_archives::archive::encryption::AgeIdentities;
-use lifeboat_archives::archives::{FetchOptions, FetchTarget, prove_archive};
 use lifeboat_crds::finding::FindingKind;
-use lifeboat_crds::layout;
 use lifeboat_crds::manifest::Manifest;
 use lifeboat_crds::restore::Finding;
 use lifeboat_etcd::client::MemberClient;
 use lifeboat_master::data_volume::identity::{ClusterEvidence, prefix_of_key, read_cluster_marks};
-use lifeboat_master::host::crashsafe;
 use lifeboat_snapshot::{KeysError, visit_keys};
-use lifeboat_storage::{ObjectKey, ObjectStore};
 use tokio_util::sync::CancellationToken;
 
 use super::changes::{SnapshotBaseline, SnapshotChanges};
 
 const PAGE: i64 = 5_000;
-const FILE: &str = "compared.db";
 
 pub struct ComparedSnapshot<'a> {
-    pub store: &'a Arc<dyn ObjectStore>,
+    pub path: &'a Path,
     pub manifest: &'a Manifest,
     pub is_signed: bool,
-    pub identities: Option<Arc<AgeIdentities>>,
 }
 
-/// Counts what changed since a backup, and finds what speaks against its cluster. The archive is proven on the way.
+/// Counts what changed since a backup, and finds what speaks against its cluster.
 pub async fn count_changes(
-    compared: ComparedSnapshot<'_>,
+    ComparedSnapshot { path, manifest, is_signed }: ComparedSnapshot<'_>,
     (client, prefix): (&MemberClient, &str),
-    state_dir: &Path,
     cancel: &CancellationToken,
 ) -> Result<(SnapshotChanges, Option<Finding>), String> {
-    let path = state_dir.join(FILE);
-    // Of a process that was killed.
-    crashsafe::remove_file(&path).map_err(|error| error.to_string())?;
-    let counted = count(compared, (client, prefix), &path, cancel).await;
-    crashsafe::remove_file(&path).map_err(|error| error.to_string())?;
-    counted
-}
-
-async fn count(
-    ComparedSnapshot { store, manifest, is_signed, identities }: ComparedSnapshot<'_>,
-    (client, prefix): (&MemberClient, &str),
-    path: &Path,
-    cancel: &CancellationToken,
-) -> Result<(SnapshotChanges, Option<Finding>), String> {
-    let key = layout::data(&manifest.cluster.uid, &manifest.backup_id, &manifest.data);
-    let key = ObjectKey::parse(key).map_err(|error| error.to_string())?;
-    let target = FetchTarget::new(path, manifest).map_err(|error| error.to_string())?.temporary();
-    let wanted = FetchOptions { target: Some(target), identities };
-    prove_archive(store.as_ref(), &key, manifest, wanted, cancel).await.map_err(|error| error.to_string())?;
     let (path, prefix) = (path.to_owned(), prefix.to_owned());
     let read = tokio::task::spawn_blocking(move || {
         let marks = read_cluster_marks(&path).map_err(|error| error.to_string())?;

@@ -23,8 +23,12 @@ use tokio_util::sync::CancellationToken;
 use super::changes::SnapshotChanges;
 use super::comparing::{ComparedSnapshot, count_changes};
 use super::{PlannedRequest, RestoreAgent, RestoreTaskError};
-use crate::cluster::findings::{InspectionFacts, RequestForm, plan_findings, plan_report, refused_safety};
+use crate::cluster::findings::{
+    InspectionFacts, RequestForm, plan_findings, plan_report, refused_safety, with_inspection,
+};
 use crate::cluster::safety::{find_refusal_of_etcd, find_refusal_of_location};
+use crate::contents::fetched_snapshot::FetchedSnapshot;
+use crate::contents::{InspectionRequest, inspect_backup, not_inspected};
 use crate::host_restores::HostRestoreError;
 use crate::host_restores::restore_host::RestoreHost;
 use crate::host_restores::under_way::refuse_while_something_waits;
@@ -52,6 +56,13 @@ impl RestoreAgent {
         let (root, files) = (site.node.options.root.clone(), site.node.discovery().api_server.clone());
         let fingerprints = tokio::task::spawn_blocking(move || read_fingerprints(&root, &files)).await;
         let members: Vec<ListedMember> = live.members.iter().map(Member::listed).collect();
+        let place = (site.node.state_dir.as_path(), RequestForm::Object);
+        let snapshot = FetchedSnapshot::fetch((store.as_ref(), &found.manifest), identities, place, cancel).await;
+        let inspecting = InspectionRequest::of(RequestForm::Object, &request.cluster.lost, &found.manifest);
+        let inspection = match &snapshot {
+            Ok(snapshot) => inspect_backup(snapshot.path(), &site.node, true, inspecting).await,
+            Err(error) => Err(error.clone()),
+        };
         let mut all = plan_findings(&InspectionFacts {
             form: RequestForm::Object,
             cluster,
@@ -64,7 +75,9 @@ impl RestoreAgent {
             fingerprints: &fingerprints.unwrap_or_default(),
             has_identity: request.cluster.decryption.is_some(),
             identity,
+            is_inspected: inspection.is_ok(),
         });
+        all.extend(inspection.as_ref().err().map(|why| not_inspected(why)));
         let busy = refuse_while_something_waits(&site.place).err();
         all.extend(busy.map(|error| Finding::new(FindingKind::MasterBusy, error.to_string())));
         let unreachable = used.iter().find_map(|location| needs_api(location, |name| std::env::var_os(name).is_some()));
@@ -79,7 +92,7 @@ impl RestoreAgent {
         let alarms = alarms.map_err(|error| RestoreTaskError::Restoring(error.into()))?;
         all.extend(alarms.map(|words| Finding::new(FindingKind::NotCompared, words)));
         all.extend(self.find_safety_refusal(&site, request.cluster.safety_backup, &locations.meeting).await);
-        let changes = match self.changes(&site, (&store, &found), identities, cancel).await {
+        let changes = match self.changes(&site, snapshot, &found, cancel).await {
             Ok((changes, doubt)) => {
                 all.extend(doubt);
                 changes
@@ -90,11 +103,12 @@ impl RestoreAgent {
                 SnapshotChanges::default()
             }
         };
-        Ok(PlanReport {
+        let report = PlanReport {
             changes: changes.by_resource,
             persistent_volumes: Some(changes.volumes).filter(|volumes| *volumes != AffectedVolumes::default()),
             ..plan_report(&found.manifest, &request.backup.location, (Some(&live), members), all, Timestamp::now())
-        })
+        };
+        Ok(with_inspection(report, inspection.unwrap_or_default()))
     }
 
     /// Whether the backup of the state about to be replaced would be refused: once all have staged they would wait for
@@ -154,14 +168,15 @@ impl RestoreAgent {
     async fn changes(
         &self,
         site: &RestoreHost,
-        (store, FoundManifest { manifest, signature }): (&Arc<dyn ObjectStore>, &FoundManifest),
-        identities: Option<Arc<AgeIdentities>>,
+        snapshot: Result<FetchedSnapshot, String>,
+        FoundManifest { manifest, signature }: &FoundManifest,
         cancel: &CancellationToken,
     ) -> Result<(SnapshotChanges, Option<Finding>), String> {
         let client = site.node.client().await.map_err(|error| error.to_string())?;
         let is_signed = matches!(signature, SignatureState::Valid(_));
-        let compared = ComparedSnapshot { store, manifest, is_signed, identities };
-        count_changes(compared, (&client, &site.node.discovery().registry()), &site.node.state_dir, cancel).await
+        let snapshot = snapshot?;
+        let compared = ComparedSnapshot { path: snapshot.path(), manifest, is_signed };
+        count_changes(compared, (&client, &site.node.discovery().registry()), cancel).await
     }
 }
 

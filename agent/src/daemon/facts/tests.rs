@@ -65,6 +65,7 @@ fn facts(
         restore_disabled: None,
         opening_port: None,
         unreachable: Vec::new(),
+        encryption_at_rest: None,
         host_id: None,
         agent_version: "0.1.0",
         now: at(NOW),

@@ -4,6 +4,7 @@ use std::io::Write;
 
 use jiff::Timestamp;
 use lifeboat_crds::restore::{PlannedMember, RestorePlan};
+use lifeboat_crds::settings::RevertedSetting;
 use lifeboat_decisions::restore::plan_screen::write_plan;
 use lifeboat_decisions::screen::ScreenText;
 use lifeboat_restore::host_restores::HostRestoreError;
@@ -37,6 +38,8 @@ pub struct ShownPlan<'a> {
     blockers: &'a [String],
     /// What is to be known before it is approved, in words.
     warnings: &'a [String],
+    /// Lifeboat's own settings that the restore reverts.
+    reverted_settings: &'a [RevertedSetting],
 }
 
 /// Shows it. An error where something is in the way.
@@ -60,6 +63,7 @@ pub fn show_plan(
         bump_to: plan.bump_to.unwrap_or_default(),
         blockers: &plan.blockers,
         warnings: &plan.warnings,
+        reverted_settings: &plan.reverted_settings,
     };
     let mut screen = ScreenText::new(WIDTH);
     write_plan(&mut screen, "A restore of all masters", plan, now);

@@ -62,6 +62,7 @@ impl StartSurvey {
             cluster_uids,
             given_up_uids,
             guarded_uid,
+            inspection: None,
             fingerprints: read_fingerprints(&site.node.options.root, &site.node.discovery().api_server),
             now: Timestamp::now(),
         };

@@ -1,7 +1,7 @@
 //! The plan, made of what one master found out and of what is known of all.
 
 use lifeboat_crds::finding::code_of_plan;
-use lifeboat_crds::order::room_needed;
+use lifeboat_crds::order::{BUMP, room_needed};
 use lifeboat_crds::restore::{ClusterRestore, DataLoss, Finding, PlanReport, PlannedBackup, RestorePlan};
 use lifeboat_crds::{Assignment, EtcdRestore, Quantity, Time};
 use sha2::{Digest, Sha256};
@@ -69,15 +69,17 @@ pub fn compose_plan(grounds: &PlanInput<'_>) -> RestorePlan {
         data_loss: Some(DataLoss {
             from: report.backup.time.clone(),
             to: Some(Time(report.time.0)),
-            revisions: report.revision.saturating_sub(report.backup.revision).max(0),
+            // Each restore in between skipped BUMP revisions, and no cluster writes as many between two backups.
+            revisions: report.revision.saturating_sub(report.backup.revision).max(0) % BUMP,
         }),
         changes: report.changes.clone(),
         persistent_volumes: report.persistent_volumes.clone(),
+        reverted_settings: report.reverted_settings.clone(),
         disk_needed: Some(Quantity::human(room_needed(u64::try_from(report.size_bytes).unwrap_or(0)))),
         estimated_outage_seconds: Some(estimate_outage(masters.taking_part.len(), report.size_bytes)),
         // Drawn with the order.
         bump_to: None,
-        warnings: finding_lines(warnings.iter()),
+        warnings: finding_lines(warnings.iter().chain(&report.warnings)),
         blockers: finding_lines(blockers.iter()),
         backup: Some(report.backup.clone()),
     }

@@ -16,6 +16,7 @@ use lifeboat_crds::{ConditionType, EtcdBackup, EtcdRestore, Quantity};
 use super::ObservedRestore;
 use super::lifetime::is_over;
 use super::masters::{ListedMaster, RestoreParticipants, answering_member};
+use super::settings::settings_finding;
 use super::versions::EtcdRelease;
 use crate::assignment::has_fresh_agent;
 use crate::conditions::{human_duration, is_true};
@@ -79,6 +80,14 @@ pub(super) fn collect_findings(grounds: &PlanInput<'_>, masters: &RestorePartici
     let lost_quorum = lost_quorum(taking_part.len(), lost.len());
     match planner {
         PlanAuthor::Operator(observed) => {
+            if observed.restore.spec.allow_unreadable_data {
+                all = all.into_iter().map(Finding::allowing_unreadable_data).collect();
+            }
+            let name = observed.restore.metadata.name.as_deref().unwrap_or_default();
+            all.extend(settings_finding(
+                &report.reverted_settings,
+                &format!("kubectl lifeboat restore reapply {name}"),
+            ));
             all.extend(lost_quorum);
             all.extend(taking_part.iter().filter_map(unable));
             all.extend(lost.iter().filter_map(|lost| answering(lost, members)));
@@ -90,6 +99,7 @@ pub(super) fn collect_findings(grounds: &PlanInput<'_>, masters: &RestorePartici
         }
         PlanAuthor::Master { lost_quorum_acknowledged } => {
             all.extend(lost_quorum.filter(|_| !lost_quorum_acknowledged));
+            all.extend(settings_finding(&report.reverted_settings, "lifeboat restore reapply"));
             all.push(unknown(taking_part));
         }
     }

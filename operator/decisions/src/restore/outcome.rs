@@ -147,6 +147,8 @@ impl<'o> RestoreEvaluation<'o> {
             self.status.outage_seconds.map(|seconds| format!("; the API was away for {seconds} s")).unwrap_or_default();
         let words = format!("etcd was restored{from}{revision} on {} of {total} masters{outage}", tales.len());
         let words = with_more(words, &newest.message) + &workers::describe_workers(self.status.workers.as_ref());
+        let reapply = format!("kubectl lifeboat restore reapply {}", self.name());
+        let words = format!("{words}. To re-apply Lifeboat's settings from before the restore, run `{reapply}`");
         if !is_shown {
             self.events.push(EventDraft::new(EventReason::RestoreSucceeded, words.clone()));
         }

@@ -1,9 +1,10 @@
 //! A plan as people read it before they approve it, on a laptop or on a master. Pure.
 
 use jiff::Timestamp;
-use lifeboat_crds::order::BUMP;
 use lifeboat_crds::restore::{MemberPlan, PlannedMember, ResourceChanges, RestorePlan};
+use lifeboat_crds::settings::RevertedSetting;
 
+use super::settings::describe_setting;
 use crate::screen::{ScreenText, age};
 
 /// Rows of changed resources that are shown; the object has them all.
@@ -55,10 +56,6 @@ fn cluster_part(screen: &mut ScreenText, name: &str, plan: &RestorePlan, now: Ti
         screen.item("  lost      ", &format!("{}: wipe them before they are powered on", nodes(&plan.lost)));
     }
     let undone = match plan.data_loss.as_ref().map(|loss| loss.revisions) {
-        // No cluster writes as much between two backups.
-        Some(BUMP..) => {
-            "everything since then; there was a restore in between, so revisions do not show how much".to_owned()
-        }
         Some(revisions) => format!("{revisions} revisions of changes"),
         None => "everything since then; etcd is not serving, so it was not counted".to_owned(),
     };
@@ -70,6 +67,7 @@ fn cluster_part(screen: &mut ScreenText, name: &str, plan: &RestorePlan, now: Ti
         screen.item("  outage    ", &format!("the API is away for about {seconds} s"));
     }
     changes(screen, plan);
+    write_settings(screen, &plan.reverted_settings);
     if let Some(volumes) = &plan.persistent_volumes {
         for (words, names) in
             [("lose their objects", &volumes.missing_after), ("come back without their contents", &volumes.reappear)]
@@ -80,6 +78,15 @@ fn cluster_part(screen: &mut ScreenText, name: &str, plan: &RestorePlan, now: Ti
             }
         }
     }
+}
+
+fn write_settings(screen: &mut ScreenText, settings: &[RevertedSetting]) {
+    if settings.is_empty() {
+        return;
+    }
+    screen.gap();
+    screen.paragraph("Lifeboat settings that are reverted (now -> after the restore):");
+    settings.iter().for_each(|setting| screen.item("  - ", &describe_setting(setting)));
 }
 
 fn changes(screen: &mut ScreenText, plan: &RestorePlan) {

@@ -1,0 +1,47 @@
+//! Lifeboat's settings as they were just before a restore, read from the old data that the restore left on this node.
+//! Blocking; changes nothing.
+
+use std::path::{Path, PathBuf};
+
+use jiff::Timestamp;
+use lifeboat_crds::settings::ReplacedSettings;
+use lifeboat_master::data_volume::layout::{EtcdDirectories, database_in};
+use lifeboat_master::data_volume::stored_database::StoredDatabase;
+use lifeboat_master::node::LocalMaster;
+
+use super::objects::StoredObjects;
+use super::{find_api_server, read_keys};
+use crate::host_restores::HostRestoreError;
+use crate::host_restores::kept_data::find_ended_changes;
+
+/// Of the restore with this ID, or else of the last one.
+pub fn read_replaced_settings(node: &LocalMaster, restore: Option<&str>) -> Result<ReplacedSettings, HostRestoreError> {
+    let Some((time, path)) = find_old_database(&node.place()?, restore)? else {
+        let of = restore.map_or("any restore".to_owned(), |id| format!("restore {id}"));
+        return Err(HostRestoreError::Refused(format!(
+            "this node has no old data of {of}: it was rolled back, the node had no data, or `lifeboat restore cleanup` \
+             removed it. The safety backup holds the earlier settings too: see `kubectl lifeboat recover --help`"
+        )));
+    };
+    let unreadable = |why: &dyn std::fmt::Display| {
+        HostRestoreError::Refused(format!("the earlier settings cannot be read from {}: {why}", path.display()))
+    };
+    let database =
+        StoredDatabase::open(&path, Some(&node.discovery().registry())).map_err(|error| unreadable(&error))?;
+    let database = database.ok_or_else(|| unreadable(&"it holds no Kubernetes objects"))?;
+    let keys = read_keys(find_api_server(node).as_ref()).unwrap_or_default();
+    let objects = StoredObjects::read(&database, &keys, None).map_err(|error| unreadable(&error))?.settings();
+    let objects = objects.map_err(|key| unreadable(&format!("this node's encryption keys do not decrypt {key}")))?;
+    Ok(ReplacedSettings { revision: database.revision, time, objects })
+}
+
+/// The database, and when it was last written.
+fn find_old_database(
+    place: &EtcdDirectories,
+    restore: Option<&str>,
+) -> Result<Option<(Timestamp, PathBuf)>, HostRestoreError> {
+    let written = |path: &Path| Timestamp::try_from(path.metadata().ok()?.modified().ok()?).ok();
+    let ended = find_ended_changes(place)?.into_iter().filter(|(id, _)| restore.is_none_or(|wanted| wanted == id));
+    let databases = ended.map(|(_, area)| database_in(&area.old()));
+    Ok(databases.filter_map(|path| Some((written(&path)?, path))).max())
+}
