@@ -122,7 +122,7 @@ new_names() {
   lose new-6
   refused "still answers at $endpoint" at new-4 "$rebuild $from_store --approve"
   # kubeadm looks for the default route wherever it is given no address.
-  within new-5 ip route delete default
+  remove_default_route new-5
   began=$SECONDS
   at new-4 "$(printed --join "$said")" > /dev/null &
   joining=$!

@@ -24,6 +24,8 @@ new_machine() {
   within "$1" install /dev/stdin /root/lifeboat < "$program"
   bring "$1" store.yaml second.key kit.txt
 }
+# Without any route to the API's Service, pods on the host's network would fail before the address is translated.
+remove_default_route() { within "$1" sh -c "ip route delete default && ip route add $service_address/32 dev eth0"; }
 lose() {
   local machine
   for machine in "$@"; do "$here/machine.sh" stop "$machine" && rm -rf "${disks:?}/$machine"; done

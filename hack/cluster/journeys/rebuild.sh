@@ -112,7 +112,7 @@ lose_all_nodes() {
   lose "${machines[@]}"
   LIFEBOAT_BARE=yes "$here/../cluster.sh" boot $new
   bring $new lifeboat store.yaml second.key
-  within $new ip route delete default
+  remove_default_route $new
   # The endpoint, as the tier's other machines have it.
   within $new sed -i "s/^.* control-plane\$/$(address_of $new) control-plane/" /etc/hosts
 }
