@@ -2,6 +2,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 mod cli;
+mod cluster_checks;
 mod daemon;
 mod etcd_commands;
 mod etcd_pod;
@@ -10,6 +11,7 @@ mod kit;
 mod open_attached;
 mod open_command;
 mod open_encryption;
+mod rebuild_checks;
 mod recover_objects;
 mod restart_kubelet;
 mod restore_commands;
@@ -26,7 +28,6 @@ use lifeboat_master::host::keys::{HostKeysError, KeyDirectory};
 use lifeboat_open::directory::remove_afterwards;
 use lifeboat_process::logging::{LogArguments, start_logging};
 use lifeboat_process::signals::stop_on_signal;
-use lifeboat_rebuild::run_rebuild;
 use tokio_util::sync::CancellationToken;
 
 use crate::cli::{BackupCommand, EtcdPodCommand, LifeboatCli, LifeboatCommand};
@@ -36,6 +37,7 @@ use crate::etcd_pod::settings::{SupervisorArguments, read_settings};
 use crate::etcd_pod::supervise::supervise;
 use crate::kit::run_kit;
 use crate::open_command::run_open;
+use crate::rebuild_checks::rebuild_and_check;
 use crate::recover_objects::run_recover_objects;
 use crate::restart_kubelet::restart_kubelet;
 use crate::restore_commands::{RestoreCommand, run_restore_command};
@@ -68,7 +70,7 @@ fn main() -> ExitCode {
         LifeboatCommand::Etcd(command) => run_on_node(*command),
         LifeboatCommand::Restore(command) => run_restore(*command),
         LifeboatCommand::Rebuild(arguments) => run_to_end(async |cancel| {
-            let ran = run_rebuild(&arguments, &mut std::io::stdout(), &cancel).await;
+            let ran = rebuild_and_check(&arguments, &mut std::io::stdout(), &cancel).await;
             ran.map_err(|error| (error.exit_code(), error.to_string()))
         }),
         LifeboatCommand::Kit(arguments) => run_to_end(async |_| {

@@ -13,12 +13,14 @@ mod follow;
 mod guard;
 mod join;
 mod local_cluster;
+mod outcome;
 mod preflight;
 mod reapply;
 mod run;
 mod run_member;
 mod start;
 mod status;
+mod undo;
 
 use std::io::Write;
 
@@ -38,6 +40,14 @@ pub enum RestoreCommand {
     Join(Box<join::RestoreJoinArguments>),
     /// Show the restores of this master, and their progress.
     Status(status::RestoreStatusArguments),
+    /// Check that the cluster works after a restore or a rebuild. Exits with 1 unless every check passes.
+    Check(outcome::RestoreCheckArguments),
+    /// Show what undoing a restore would do: it restores the safety backup. With --approve, start it.
+    #[command(
+        mut_arg("backup", |id| id.value_name("RESTORE").help("ID of the restore, as `lifeboat restore status` shows it")),
+        mut_arg("latest", |latest| latest.help("Undo the last restore"))
+    )]
+    Undo(Box<start::RestoreStartArguments>),
     /// Cancel the running restore: all masters put the old data back. Works until they have decided to keep the
     /// restored data.
     Cancel(cancel_or_release::RestoreRequestArguments),
@@ -78,6 +88,8 @@ pub async fn run_restore_command(
         RestoreCommand::Start(arguments) => start::run(*arguments, out, cancel).await,
         RestoreCommand::Join(arguments) => join::run(*arguments, out, cancel).await,
         RestoreCommand::Status(arguments) => status::run(arguments, out).await,
+        RestoreCommand::Check(arguments) => outcome::run_check(arguments, out, cancel).await,
+        RestoreCommand::Undo(arguments) => undo::run(*arguments, out, cancel).await,
         RestoreCommand::Cancel(arguments) => cancel_or_release::run(arguments, administrator::CANCEL, out).await,
         RestoreCommand::Release(arguments) => cancel_or_release::run(arguments, administrator::RELEASE, out).await,
         RestoreCommand::Decide(arguments) => decide::run(arguments, out).await,

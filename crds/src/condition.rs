@@ -85,6 +85,10 @@ names! {
         Approved,
         /// The restore put the old data back.
         RolledBack,
+        /// The cluster passed every check after the restore; status.checks has the results.
+        ClusterHealthy,
+        /// The restore succeeded, and its safety backup was restored afterwards.
+        Undone,
     }
 }
 
@@ -181,6 +185,10 @@ names! {
         RolledBack,
         /// Somebody cancelled it.
         Cancelled,
+        /// A check of the cluster failed after the restore.
+        ChecksFailed,
+        /// No check of the cluster failed after the restore, but some could not be made.
+        ChecksIncomplete,
         /// A newer object replaced it.
         Superseded,
         /// It is not known whether the masters' decision to commit or roll back was stored.

@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use serde_json::Value;
 
+use crate::cluster_check::{ClusterCheckName, ClusterCheckResult};
 use crate::condition::{ConditionType, Reason};
 use crate::event::EventReason;
 use crate::finding::FindingKind;
@@ -34,12 +35,16 @@ fn conditions_page() -> String {
             (kind.as_str(), format!("{} ({})", kind.meaning(), if kind.blocks() { "blocker" } else { "warning" }))
         })
         .collect();
+    let checks = ClusterCheckName::ALL.iter().map(|name| plain(name.as_str(), name.meaning())).collect();
+    let results = ClusterCheckResult::ALL.iter().map(|result| plain(result.as_str(), result.meaning())).collect();
     format!(
         "{NOTE}# Conditions, reasons, events\n\nClosed lists: nothing else appears in objects of this \
-         version.\n{}{}{}{}",
+         version.\n{}{}{}{}{}{}",
         rows("Types of conditions", types),
         rows("Reasons of conditions and failures", reasons),
         rows("Reasons of events", events),
+        rows("Checks after a restore", checks),
+        rows("Results of checks", results),
         rows("Findings of plans", findings)
     )
 }

@@ -9,6 +9,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 pub mod backup;
+pub mod cluster_check;
 pub mod condition;
 pub mod control_plane;
 pub mod document;

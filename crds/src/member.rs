@@ -6,7 +6,9 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::cluster_check::ClusterCheckReport;
 use crate::quantity::Quantity;
+use crate::restore::SafetyBackupReference;
 use crate::{Condition, Time};
 
 // The names of release 0.1.0.
@@ -173,6 +175,14 @@ pub struct MemberFacts {
     /// Outcome of the last restore on this master.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_restore: Option<LastRestore>,
+    /// The restores before the last one, newest first, without their specs. A restore can revert the EtcdRestore of an
+    /// earlier one to a state without its outcome.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16))]
+    pub earlier_restores: Vec<LastRestore>,
+    /// Whether the cluster works after the last restore, as seen from this node. Reported for one day.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster_checks: Option<ClusterCheckReport>,
     /// Why this master could not take part in a restore of all masters; absent if it could.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
@@ -309,6 +319,9 @@ pub struct LastRestore {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16384))]
     pub spec: Option<String>,
+    /// The backup of the state that the restore replaced. Only the node that took it reports it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub safety_backup: Option<SafetyBackupReference>,
 }
 
 impl LastRestore {

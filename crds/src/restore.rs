@@ -4,6 +4,7 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::cluster_check::ClusterCheck;
 use crate::identifier::NodeName;
 use crate::quantity::Quantity;
 use crate::reference::{KeySelector, ObjectName};
@@ -135,7 +136,7 @@ pub struct ClusterRestore {
 #[x_kube(validation = Rule::new("[has(self.backupRef), has(self.latest), has(self.archive)].exists_one(x, x)")
     .message("set exactly one of backupRef, latest, archive"))]
 pub struct RestoreSource {
-    /// An EtcdBackup of this namespace, by name.
+    /// An EtcdBackup of this namespace, by name or by its backupId.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup_ref: Option<ObjectName>,
     /// The newest good backup of a schedule or in a location.
@@ -263,7 +264,7 @@ pub struct EtcdRestoreStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub phase: Option<String>,
-    /// Ready, PlanReady, Approved, Complete, Failed, RolledBack.
+    /// Ready, PlanReady, Approved, Complete, Failed, RolledBack, ClusterHealthy, Undone.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
@@ -317,6 +318,28 @@ pub struct EtcdRestoreStatus {
     /// Whether the worker nodes came back after the restore.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workers: Option<WorkersStatus>,
+    /// The checks behind the condition ClusterHealthy: for each, the worst result that any node reported.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16))]
+    pub checks: Vec<ClusterCheck>,
+    /// The backup of the state that this restore replaced. `kubectl lifeboat restore undo` restores it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub safety_backup: Option<SafetyBackupReference>,
+}
+
+/// The safety backup that a restore took.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct SafetyBackupReference {
+    /// Its backupId.
+    #[schemars(length(max = 64))]
+    pub backup_id: String,
+    /// Name of the location that stores it; absent if version 0.2 or older took it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    pub location: Option<String>,
+    /// The node that took it. `lifeboat restore undo` runs there.
+    pub node_name: NodeName,
 }
 
 /// Result of the tasks Plan and Order.

@@ -2,6 +2,7 @@
 
 mod agents;
 mod archives;
+mod cluster;
 mod operator;
 mod restores;
 mod rights;
@@ -47,6 +48,8 @@ pub enum CheckArea {
     Backups,
     /// Restores that are not over.
     Restores,
+    /// API servers, Secrets, controllers and nodes.
+    Cluster,
     /// What the person may do.
     Rights,
 }
@@ -109,6 +112,7 @@ pub fn examine(observed: &ObservedInstallation) -> Vec<HealthCheck> {
     checks.extend(stores::examine(observed));
     checks.extend(archives::examine(observed));
     checks.extend(restores::examine(observed));
+    checks.extend(cluster::examine(observed));
     checks.extend(observed.details.iter().flat_map(|details| rights::examine(&details.rights)));
     checks.sort_by_key(|check| check.area);
     checks

@@ -323,6 +323,7 @@ fn a_closer_look_names_pods_that_do_not_run_masters_without_agents_and_missing_r
         daemon_sets: only(set),
         masters: Ok(ReadableObjects { items: vec![node("m1"), node("m2")], unreadable: vec![] }),
         rights: vec![AskedRight { purpose: "approve restores", right: approve, is_given: Ok(false) }],
+        cluster: None,
     };
     let checks = examine(&ObservedInstallation { details: Some(details), ..healthy() });
     let said = format!("{checks:#?}");

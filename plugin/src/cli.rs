@@ -175,6 +175,24 @@ pub enum PluginRestoreCommand {
         #[arg(long)]
         dry_run: bool,
     },
+    /// Undo a restore by restoring its safety backup. Shows the plan and asks before anything is changed.
+    Undo(UndoRestoreArguments),
+}
+
+/// Which restore is undone, and how.
+#[derive(Clone, Debug, Args)]
+pub struct UndoRestoreArguments {
+    /// Name of the EtcdRestore to undo.
+    pub restore: String,
+    /// A control-plane node that is destroyed, or will be wiped before it is powered on. May be given several times.
+    #[arg(long, value_name = "NODE")]
+    pub lost: Vec<String>,
+    /// File on every control-plane node with the age identity for the safety backup. [default: that of the restore]
+    #[arg(long, value_name = "PATH", conflicts_with = "identity_secret")]
+    pub identity_file: Option<String>,
+    /// Secret in Lifeboat's namespace with that identity, and the key in it.
+    #[arg(long, value_name = "SECRET/KEY", value_parser = parse_secret_key)]
+    pub identity_secret: Option<SecretKey>,
 }
 
 /// Which backup is opened, and how.
@@ -299,7 +317,7 @@ pub struct PlanRestoreArguments {
     /// Name of the EtcdRestore: one that exists, or how a new one is to be called.
     #[arg(required_unless_present = "source")]
     pub restore: Option<String>,
-    /// All masters from this EtcdBackup.
+    /// All control-plane nodes from this backup: the name of its EtcdBackup, or its ID.
     #[arg(long, value_name = "BACKUP")]
     pub from_backup: Option<String>,
     /// All masters from the newest good backup of this schedule.

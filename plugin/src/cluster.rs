@@ -10,6 +10,7 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::api::{ApiResource, DynamicObject, ListParams, LogParams, Patch, PatchParams, PostParams};
 use kube::client::Body;
 use kube::{Api, Client, Resource};
+use lifeboat_recovery::cluster_probe::ClusterProbe;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -20,6 +21,8 @@ use crate::installation::find_installation;
 
 /// Longest answer to one request.
 const DEADLINE: Duration = Duration::from_secs(60);
+/// How often a read is repeated, a second apart, while the API server is starting.
+const STARTUP_RETRIES: u32 = 30;
 /// Whom the API server names as the writer of a field.
 const FIELD_MANAGER: &str = "kubectl-lifeboat";
 
@@ -63,6 +66,13 @@ impl ClusterConnection {
         &self.client
     }
 
+    /// Observes the cluster with the user's own permissions.
+    pub fn probe(&self) -> ClusterProbe {
+        let (client, namespace) = (self.client.clone(), Some(self.namespace.clone()));
+        let server_name = "the API server of your kubeconfig".to_owned();
+        ClusterProbe { client, server_name, direct: None, node: None, namespace }
+    }
+
     /// The time by the API server's clock: that of this machine may be wrong.
     pub async fn time(&self) -> Result<Timestamp, CommandFailure> {
         let unreachable = CommandFailure::Unreachable;
@@ -102,7 +112,8 @@ impl ClusterConnection {
     }
 
     pub async fn get<K: Resource<DynamicType = ()>>(&self, name: &str) -> Result<DynamicObject, CommandFailure> {
-        let found = asked(self.right::<K>("get"), self.api::<K>().get(name)).await;
+        let api = self.api::<K>();
+        let found = asked(self.right::<K>("get"), retry_while_starting(|| api.get(name))).await;
         found.map_err(|failure| self.name_missing::<K>(failure, name))
     }
 
@@ -198,7 +209,7 @@ async fn list(
     right: AccessRight,
 ) -> Result<Vec<DynamicObject>, CommandFailure> {
     let parameters = ListParams::default().labels(labels);
-    let listed = asked(right.clone(), api.list(&parameters)).await;
+    let listed = asked(right.clone(), retry_while_starting(|| api.list(&parameters))).await;
     listed.map(|list| list.items).map_err(|failure| match failure {
         CommandFailure::NotFound(_) => CommandFailure::NotFound(format!(
             "Lifeboat is not installed: this cluster knows no {}.{}",
@@ -206,6 +217,19 @@ async fn list(
         )),
         other => other,
     })
+}
+
+/// An API server that has just started answers 429 ("storage is (re)initializing") until it has filled the cache of a
+/// resource, and 503 until it knows all custom resources.
+async fn retry_while_starting<T, F: Future<Output = kube::Result<T>>>(read: impl Fn() -> F) -> kube::Result<T> {
+    for _ in 0..STARTUP_RETRIES {
+        match read().await {
+            Err(kube::Error::Api(status)) if matches!(status.code, 429 | 503) => {}
+            answer => return answer,
+        }
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+    read().await
 }
 
 async fn asked<T>(right: AccessRight, request: impl Future<Output = kube::Result<T>>) -> Result<T, CommandFailure> {

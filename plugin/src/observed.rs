@@ -5,6 +5,7 @@ use k8s_openapi::api::apps::v1::DaemonSet;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{Node, Pod};
 use lifeboat_crds::{EtcdBackup, EtcdBackupLocation, EtcdBackupSchedule, EtcdMember, EtcdRestore, GROUP};
+use lifeboat_decisions::cluster_checks::observed::ObservedCluster;
 
 use crate::cluster::{ClusterConnection, ReadableObjects, parse_all};
 use crate::failure::{AccessRight, CommandFailure};
@@ -47,6 +48,8 @@ pub struct InstallationDetails {
     pub masters: ObservedResult<ReadableObjects<Node>>,
     /// What the person may do.
     pub rights: Vec<AskedRight>,
+    /// Whether the cluster itself works.
+    pub cluster: Option<ObservedCluster>,
 }
 
 /// A right that a command needs.
@@ -88,7 +91,9 @@ pub async fn fetch_observed(cluster: &ClusterConnection) -> Result<ObservedInsta
 
 /// Looks closer.
 pub async fn fetch_details(cluster: &ClusterConnection) -> InstallationDetails {
-    let (pods, daemon_sets, masters) = tokio::join!(
+    let probe = cluster.probe();
+    let (observed, pods, daemon_sets, masters) = tokio::join!(
+        probe.observe(),
         cluster.read::<Pod>(PARTS),
         cluster.read::<DaemonSet>(PARTS),
         cluster.list_everywhere::<Node>("node-role.kubernetes.io/control-plane"),
@@ -107,5 +112,5 @@ pub async fn fetch_details(cluster: &ClusterConnection) -> InstallationDetails {
         let right = AccessRight { verb, resource: resource.to_owned(), group: group.to_owned(), namespace };
         rights.push(AskedRight { purpose, is_given: cluster.may(&right).await, right });
     }
-    InstallationDetails { pods, daemon_sets, masters: masters.map(parse_all), rights }
+    InstallationDetails { pods, daemon_sets, masters: masters.map(parse_all), rights, cluster: Some(observed) }
 }

@@ -1,8 +1,10 @@
 //! `restore`: a request, its plan, its approval, its end. All of it lies in an EtcdRestore; nothing is decided here.
 
+mod outcome;
 mod plan_screen;
 mod reapply;
 mod request;
+mod undo;
 mod watch;
 
 use std::io::{BufRead, IsTerminal, Write};
@@ -41,6 +43,7 @@ pub async fn run_restore(
         PluginRestoreCommand::Watch { restore } => watch::run_watch(cluster, restore.as_deref()).await,
         PluginRestoreCommand::Reapply { restore, dry_run } => reapply::run_reapply(cluster, restore, *dry_run).await,
         PluginRestoreCommand::Cancel { restore } => run_cancel(cluster, restore).await,
+        PluginRestoreCommand::Undo(arguments) => undo::run_undo(cluster, arguments, width).await,
     }
 }
 
@@ -108,10 +111,20 @@ async fn run_plan(
             name
         }
     };
+    let (object, is_good) = wait_for_plan(cluster, &name).await?;
+    let text = match arguments.output.output {
+        Some(format) => document(format, &without_managers(object))?,
+        None => plan_screen(&parse(object)?, cluster.time().await?, width),
+    };
+    Ok(CommandAnswer { text, is_well: is_good })
+}
+
+/// The restore once its plan can be read, and whether the plan is free of blockers.
+async fn wait_for_plan(cluster: &ClusterConnection, name: &str) -> Result<(DynamicObject, bool), CommandFailure> {
     let mut progress = ProgressPrinter::new();
     let begun = Instant::now();
     let (object, is_good) = loop {
-        let object = cluster.get::<EtcdRestore>(&name).await?;
+        let object = cluster.get::<EtcdRestore>(name).await?;
         match plan_state(&parse(object.clone())?) {
             PlanState::Unseen if begun.elapsed() > PATIENCE => {
                 progress.clear();
@@ -129,11 +142,7 @@ async fn run_plan(
         tokio::time::sleep(PAUSE).await;
     };
     progress.clear();
-    let text = match arguments.output.output {
-        Some(format) => document(format, &without_managers(object))?,
-        None => plan_screen(&parse(object)?, cluster.time().await?, width),
-    };
-    Ok(CommandAnswer { text, is_well: is_good })
+    Ok((object, is_good))
 }
 
 fn plan_of(restore: &EtcdRestore) -> Option<&RestorePlan> {

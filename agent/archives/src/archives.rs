@@ -134,6 +134,15 @@ impl ArchiveLocationArguments {
         LocationFile::read_named(&self.location, self.name.as_deref())
     }
 
+    /// The flags that select this location, for a command that is printed to be copied.
+    pub fn command_line(&self) -> String {
+        use lifeboat_master::host::shell_words::{shell_path, shell_word};
+        let more = [("--name", &self.name), ("--cluster", &self.cluster)].into_iter();
+        let more = more.filter_map(|(flag, value)| Some(format!(" {flag} {}", shell_word(value.as_ref()?))));
+        let file = std::path::absolute(&self.location).unwrap_or_else(|_| self.location.clone());
+        format!("--location {}{}", shell_path(&file), more.collect::<String>())
+    }
+
     /// Whether `--trust-keys` was given.
     pub const fn names_trusted_keys(&self) -> bool {
         !self.trust.trust_keys.is_empty()

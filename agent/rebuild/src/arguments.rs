@@ -106,6 +106,11 @@ impl Args for OptionalLocation {
 }
 
 impl RebuildArguments {
+    /// The location that this node is meant to write backups to, and the directory with the node's identity.
+    pub fn backup_target(&self) -> Option<(&ArchiveLocationArguments, &std::path::Path)> {
+        Some((self.location.0.as_ref().filter(|_| !self.leave_location)?, &self.state_dir))
+    }
+
     /// Refuses flags that ask for something else than the rebuild that was begun here.
     pub(crate) fn check_same(&self, plan: &RebuildPlan) -> Result<(), RebuildError> {
         let (is_first, leaves_locations) = match &plan.role {

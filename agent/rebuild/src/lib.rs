@@ -46,18 +46,20 @@ use self::old_masters::refuse_living_masters;
 use self::plan::RebuildStep;
 use self::steps::RebuildRun;
 
-/// Shows the plan, and with `--approve` carries it out, or what is left of it.
+/// Shows the plan, and with `--approve` carries it out, or what is left of it. Returns the name of the node once
+/// it is rebuilt.
 pub async fn run_rebuild(
     arguments: &RebuildArguments,
     out: &mut (dyn Write + Send),
     cancel: &CancellationToken,
-) -> Result<(), RebuildError> {
+) -> Result<Option<String>, RebuildError> {
     let directory = RebuildDirectory::lock(&arguments.state_dir)?;
     // A terminal that goes away must not end the rebuild.
     let mut show = |text: &str| drop(out.write_all(text.as_bytes()).and_then(|()| out.flush()));
     let ran = cancel.run_until_cancelled(Box::pin(rebuild(arguments, &directory, &mut show, cancel))).await;
     let tidied = directory.tidy();
-    ran.unwrap_or_else(|| Err(RebuildError::failed("interrupted. Run the same command again to go on"))).and(tidied)
+    let node = ran.unwrap_or_else(|| Err(RebuildError::failed("interrupted. Run the same command again to go on")))?;
+    tidied.map(|()| node)
 }
 
 async fn rebuild(
@@ -65,7 +67,7 @@ async fn rebuild(
     directory: &RebuildDirectory,
     show: &mut dyn FnMut(&str),
     cancel: &CancellationToken,
-) -> Result<(), RebuildError> {
+) -> Result<Option<String>, RebuildError> {
     let typed: Vec<_> = std::env::args_os().collect();
     // One that has ended is told again only to the same command while the master runs. To any other this is a machine
     // in use.
@@ -88,7 +90,7 @@ async fn rebuild(
         }
         if !arguments.approve {
             show(&screen::approval_text(&journal.plan, &typed));
-            return Ok(());
+            return Ok(None);
         }
     }
     if begun.is_none() {
@@ -111,5 +113,5 @@ async fn rebuild(
         directory.write_journal(&journal)?;
     }
     show(&screen::outcome_text(&journal.plan, &typed));
-    Ok(())
+    Ok(Some(journal.plan.machine.name))
 }

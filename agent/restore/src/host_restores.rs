@@ -12,6 +12,7 @@ pub mod preflight;
 pub mod progress;
 pub mod restore_host;
 pub mod runtimes;
+pub mod safety_record;
 pub mod under_way;
 
 use lifeboat_archives::archives::ArchiveError;

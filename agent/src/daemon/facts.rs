@@ -119,6 +119,8 @@ pub fn collect_facts(input: &MemberFactsInput<'_>) -> MemberFacts {
         agreement,
         divergence,
         last_restore: last_restore.cloned(),
+        earlier_restores: Vec::new(),
+        cluster_checks: None,
         restore_obstacle: restore_disabled.map(str::to_owned).or_else(|| restore_obstacle(discovery)),
         opening_port: opening_port.map(i32::from),
         unreachable_locations: unreachable.clone(),

@@ -29,7 +29,7 @@ use lifeboat_master::node::{directories_of, version_of_stopped};
 use lifeboat_process::api_error::describe_api_error;
 use lifeboat_restore::file::outcome::read_last_restore;
 use lifeboat_restore::file::waiting::find_pending_operation;
-use lifeboat_restore::objects::reports::{RestoreHistory, read_history};
+use lifeboat_restore::objects::reports::{RestoreHistory, as_earlier, read_history};
 use lifeboat_restore::objects::unreachable::UnreachableLocations;
 use serde_json::json;
 use tokio::time::Instant;
@@ -37,6 +37,8 @@ use tokio::time::Instant;
 use super::heartbeat::SELDOM;
 use super::metrics::AgentMetrics;
 use super::readiness::{AgentReadiness, ReadinessNeed};
+use super::restore_checks::RestoreChecker;
+use crate::cluster_checks::NodeAccess;
 use crate::daemon::facts::{MemberFactsInput, certificate_warning, collect_facts};
 
 /// How often host and member are looked at.
@@ -100,10 +102,10 @@ struct MemberKeeperState {
 
 impl MemberKeeper {
     /// Keeps it for as long as the process lives.
-    pub async fn run(self) {
+    pub async fn run(self, mut checker: RestoreChecker) {
         let mut kept = MemberKeeperState::default();
         loop {
-            let facts = self.look(&mut kept).await;
+            let facts = self.look(&mut kept, &mut checker).await;
             self.metrics.set_member_usable(facts.problem.is_none());
             // The first write after a restore tells of it. One before would look like life after it, and schedules
             // would serve slots again that the older data does not know to be served.
@@ -122,11 +124,11 @@ impl MemberKeeper {
                     }
                 }
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            let _ = tokio::time::timeout(LOOK_EVERY, checker.changed()).await;
         }
     }
 
-    async fn look(&self, kept: &mut MemberKeeperState) -> MemberFacts {
+    async fn look(&self, kept: &mut MemberKeeperState, checker: &mut RestoreChecker) -> MemberFacts {
         let options = self.host.clone();
         let read = tokio::task::spawn_blocking(move || {
             let view = read_host(&options);
@@ -140,7 +142,7 @@ impl MemberKeeper {
             let discovery = EtcdDiscovery::default();
             (HostView { discovery, endpoint: None, not_after: None }, RestoreHistory::default(), None)
         });
-        let RestoreHistory { last_ended: last_restore, is_rewinding } = history;
+        let RestoreHistory { last_ended: last_restore, earlier: earlier_restores, is_rewinding } = history;
         kept.is_rewinding = is_rewinding;
         let HostView { discovery, endpoint, not_after } = view;
         let status = match endpoint {
@@ -166,7 +168,9 @@ impl MemberKeeper {
         let free = free_bytes(data_dir.as_deref(), &self.spool_dir);
         let comparison = self.comparison.get();
         let held = self.guard.held().ok().flatten();
-        collect_facts(&MemberFactsInput {
+        let access = NodeAccess::new(self.node.as_str(), &self.host.root, &discovery);
+        let cluster_checks = checker.report(last_restore.as_ref(), access);
+        let facts = collect_facts(&MemberFactsInput {
             discovery: &discovery,
             status: status.as_ref(),
             silent_version,
@@ -184,7 +188,8 @@ impl MemberKeeper {
             host_id: Some(&self.host_id),
             agent_version: self.version,
             now,
-        })
+        });
+        MemberFacts { earlier_restores, cluster_checks, ..facts }
     }
 
     /// On a thread that nobody waits for: the disk is etcd's own, and a heartbeat must not hang with it.
@@ -302,7 +307,9 @@ pub fn restore_history_of(options: &HostOptions, view: &HostView) -> RestoreHist
     let places = view.discovery.volume.as_deref().zip(view.discovery.data_dir.as_deref());
     let Some((volume, data_dir)) = places else { return RestoreHistory::default() };
     let from_file = read_last_restore(&options.root.resolve(volume));
-    let RestoreHistory { last_ended, is_rewinding } = read_history(&options.root.resolve(data_dir).join("lifeboat"));
+    let RestoreHistory { last_ended, mut earlier, is_rewinding } =
+        read_history(&options.root.resolve(data_dir).join("lifeboat"));
+    let from_journal = last_ended.clone();
     // A result that cannot be read has no time, and must not be hidden by one that can.
     let is_unknown = from_file.as_ref().is_some_and(|last| last.time.is_none());
     let last_ended = if is_unknown {
@@ -310,7 +317,10 @@ pub fn restore_history_of(options: &HostOptions, view: &HostView) -> RestoreHist
     } else {
         from_file.into_iter().chain(last_ended).max_by_key(|last| last.time.clone())
     };
-    RestoreHistory { last_ended, is_rewinding }
+    if let Some(before) = from_journal.filter(|report| last_ended.as_ref() != Some(report)) {
+        earlier.insert(0, as_earlier(before));
+    }
+    RestoreHistory { last_ended, earlier, is_rewinding }
 }
 
 fn free_bytes(data_dir: Option<&Path>, spool: &Path) -> FreeBytes {

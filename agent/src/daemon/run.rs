@@ -40,6 +40,7 @@ use super::member::MemberKeeper;
 use super::metrics::{AgentHealth, AgentMetrics};
 use super::opening::{BackupOpener, OpeningPort};
 use super::readiness::{AgentReadiness, ReadinessNeed};
+use super::restore_checks::RestoreChecker;
 use super::watch::watch_assigned;
 use lifeboat_archives::backup::{BackupLocationOpener, BackupRunner};
 use lifeboat_archives::catalog::LocationLister;
@@ -303,6 +304,7 @@ impl AgentParts {
             tracing::warn!(%error, "restores are disabled, but the guard could not be removed from this master");
         }
         keepers.spawn(keyring.keep());
+        let checker = RestoreChecker::new(client.clone(), namespace.clone());
         let opening_port = opening.as_ref().map(|port| port.number);
         if let Some(port) = opening {
             let rehearsals =
@@ -346,7 +348,7 @@ impl AgentParts {
             readiness,
             version: VERSION,
         };
-        keepers.spawn(member.run());
+        keepers.spawn(member.run(checker));
         AgentTasks { watches, keepers }
     }
 }

@@ -16,6 +16,7 @@ use lifeboat_restore::host_restores::under_way::refuse_while_something_waits;
 use tokio_util::sync::CancellationToken;
 
 use super::follow::follow_restore;
+use super::outcome::print_outcome;
 
 /// A join code has about a hundred characters.
 const LARGEST_CODE: u64 = 1 << 10;
@@ -72,7 +73,11 @@ pub async fn run(
     start_executor_by_hand(&site, &id, &location, place.keys(), identity).await?;
     writeln!(out, "{} takes part in restore {id}", site.name)?;
     out.flush()?;
-    if detach { Ok(()) } else { follow_restore(&site, &id, out, cancel).await }
+    if detach {
+        return Ok(());
+    }
+    follow_restore(&site, &id, out, cancel).await?;
+    print_outcome(&site, &id, &place, out, cancel).await
 }
 
 fn parse_code(text: &str) -> Result<JoinCode, HostRestoreError> {

@@ -28,6 +28,7 @@ use lifeboat_restore::host_restores::executor_files::ExecutorFiles;
 use lifeboat_restore::host_restores::launch::{ExecutorKind, launch_executor, notify_ready, remove_unit};
 use lifeboat_restore::host_restores::local_status::read_local_status;
 use lifeboat_restore::host_restores::restore_host::{RestoreHost, discover_restore_host};
+use lifeboat_restore::host_restores::safety_record::SafetyRecord;
 use lifeboat_storage::ObjectStore;
 use tokio_util::sync::CancellationToken;
 
@@ -190,13 +191,14 @@ struct SafetyUpload {
 
 #[async_trait]
 impl SafetyBackupTaker for SafetyUpload {
-    async fn take(&self, stop: &CancellationToken) -> Result<String, HostControlError> {
+    async fn take(&self, stop: &CancellationToken) -> Result<SafetyRecord, HostControlError> {
         let file = self.location.location.clone().unwrap_or_default();
         let progress = Arc::new(TaskProgress::default());
         let name = |id: &BackupId, object: &mut ManifestObject| object.name = safety_name(id);
         let taken = upload_backup(&self.node, &file, &self.location, name, &progress, stop).await;
         let taken =
             taken.map_err(|error| HostControlError { words: error.to_string(), is_permanent: is_refusal(&error) })?;
-        Ok(taken.backup_id.unwrap_or_default())
+        let location = LocationFile::read(&file).ok().map(|file| file.name());
+        Ok(SafetyRecord { backup_id: taken.backup_id.unwrap_or_default(), location, sha256: Some(taken.sha256) })
     }
 }

@@ -46,6 +46,7 @@ use self::shown_plan::{check_approval, show_plan};
 use self::survey::StartSurvey;
 use self::wanted_backup::{check_restorable, inspect_wanted, skipped_newer_backup};
 use super::follow::follow_restore;
+use super::outcome::print_outcome;
 use crate::etcd_commands::{OutputFormat, parse_member};
 
 /// Flags of `restore start`.
@@ -53,7 +54,7 @@ use crate::etcd_commands::{OutputFormat, parse_member};
 #[command(group = clap::ArgGroup::new("which").required(true).args(["backup", "latest"]))]
 pub struct RestoreStartArguments {
     /// The backup: its backupId, or the name of its EtcdBackup.
-    backup: Option<String>,
+    pub(super) backup: Option<String>,
     /// Use the newest backup in the location, not counting safety backups; name those with their ID.
     #[arg(long)]
     latest: bool,
@@ -67,7 +68,7 @@ pub struct RestoreStartArguments {
     unlock: IdentityArguments,
     /// SHA-256 of a snapshot whose manifest.json is not signed by a known key, to restore it anyway.
     #[arg(long, value_name = "SHA256")]
-    trust: Option<String>,
+    pub(super) trust: Option<String>,
     /// Accept the backup although this master's data does not show which cluster it belongs to. Takes the UID of
     /// kube-system in the backup.
     #[arg(long, value_name = "UID")]
@@ -116,7 +117,7 @@ pub struct RestoreStartArguments {
     #[arg(short, long, value_enum, default_value_t)]
     output: OutputFormat,
     #[command(flatten)]
-    site: NodeArguments,
+    pub(super) site: NodeArguments,
 }
 
 /// Whether the state about to be replaced is backed up.
@@ -251,7 +252,8 @@ async fn begin(
         return Ok(());
     }
     follow_restore(site, restore_id, out, cancel).await?;
-    Ok(writeln!(out, "{AFTERWARDS}")?)
+    writeln!(out, "{AFTERWARDS}")?;
+    print_outcome(site, restore_id, &arguments.place, out, cancel).await
 }
 
 /// They join by themselves what the installation's key has signed, but have no private key and give up no data.
@@ -329,7 +331,7 @@ async fn find_safety_refusal(
         return Ok(refused);
     }
     let location = arguments.place.read_location_file()?.location();
-    Ok(find_refusal_of_location(site, (&location.spec, shelf.store.as_ref()), &shelf.cluster).await)
+    Ok(find_refusal_of_location(&site.node.state_dir, (&location.spec, shelf.store.as_ref()), &shelf.cluster).await)
 }
 
 /// A master takes part in one restore at a time: an order that it would not seal must not be written, for it would keep

@@ -11,6 +11,7 @@ use lifeboat_restore::host_restores::kept_data::find_kept_data;
 use lifeboat_restore::host_restores::local_status::{LocalRestoreStatus, local_restores};
 use lifeboat_restore::host_restores::progress::ExecutorProgress;
 use lifeboat_restore::host_restores::restore_host::discover_restore_host;
+use lifeboat_restore::host_restores::safety_record::SafetyRecord;
 
 use crate::etcd_commands::{OutputFormat, print_report};
 
@@ -56,6 +57,9 @@ pub async fn run(arguments: RestoreStatusArguments, out: &mut (dyn Write + Send)
         let _ = writeln!(words, "restore {restore_id}{ordered}: {phase}");
         if let Some(backup) = backup_id {
             let _ = writeln!(words, "  backup:  {backup}");
+        }
+        if let Some(safety) = SafetyRecord::read(standing.directory.root()) {
+            let _ = writeln!(words, "  safety:  {}", safety.backup_id);
         }
         let _ = writeln!(words, "  members: {}", members.join(", "));
         if let Some(ExecutorProgress { doing, trouble, time }) = progress.as_ref().filter(|_| outcome.is_none()) {

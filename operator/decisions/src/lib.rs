@@ -7,6 +7,7 @@
 
 pub mod assignment;
 pub mod backup;
+pub mod cluster_checks;
 pub mod conditions;
 pub mod cron;
 pub mod event;

@@ -9,6 +9,8 @@
 mod assigning;
 mod composing;
 mod findings;
+mod health;
+mod history;
 pub mod kubelets;
 pub mod leases;
 mod lifetime;
@@ -21,6 +23,7 @@ mod planning;
 pub mod recreation;
 pub mod settings;
 mod source;
+pub mod undo;
 mod versions;
 pub mod workers;
 
@@ -33,6 +36,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use lifeboat_crds::condition::find;
 use lifeboat_crds::restore::{ClusterRestore, MemberRestore, RestorePlan, RestoreResult};
 use lifeboat_crds::{
     Assignment, Condition, ConditionType, EtcdBackup, EtcdBackupLocation, EtcdRestore, EtcdRestoreSpec,
@@ -135,6 +139,15 @@ fn refuse(restore: &EtcdRestore, now: Timestamp) -> RestoreDecision {
     RestoreDecision { status, events: Vec::new(), pods: KubeletPodChanges::default(), requeue_after: None }
 }
 
+/// Adds or replaces one condition, and leaves the others as they are.
+fn set_condition(status: &mut EtcdRestoreStatus, draft: ConditionDraft, now: Timestamp) {
+    let type_ = draft.type_;
+    let merged = merge_conditions(&status.conditions, &[draft], status.observed_generation.unwrap_or(0), now);
+    status.conditions.retain(|condition| condition.type_ != type_.as_str());
+    status.conditions.extend(merged);
+    status.conditions.sort_by_key(|condition| ConditionType::parse(&condition.type_));
+}
+
 /// How a restore is to be shown.
 #[derive(Clone, Debug, PartialEq)]
 enum ConditionsUpdate {
@@ -168,7 +181,14 @@ impl<'o> RestoreEvaluation<'o> {
 
     fn decide(mut self) -> RestoreDecision {
         let standing = self.stand();
-        self.finish(standing)
+        self.note_safety_backup();
+        let health = self.evaluate_health();
+        let undone = self.undone();
+        let now = self.now;
+        let mut decision = self.finish(standing);
+        health::show_health(&mut decision, health, now);
+        undo::show_undone(&mut decision.status, undone, now);
+        decision
     }
 
     fn spec(&self) -> &'o EtcdRestoreSpec {
@@ -207,6 +227,9 @@ impl<'o> RestoreEvaluation<'o> {
             ConditionsUpdate::Shown { shown, look_again } => {
                 let before: Vec<Condition> = std::mem::take(&mut status.conditions);
                 status.conditions = merge_conditions(&before, &shown, generation, now);
+                // These describe what followed the restore, and are updated separately.
+                let later = [ConditionType::ClusterHealthy, ConditionType::Undone];
+                status.conditions.extend(later.into_iter().filter_map(|type_| find(&before, type_).cloned()));
                 let ready = shown.iter().find(|shown| shown.type_ == ConditionType::Ready);
                 status.phase = ready.map(|ready| ready.reason.as_str().to_owned());
                 look_again

@@ -1563,3 +1563,6 @@ fn every_row_of_the_page_is_as_shown() {
         assert!(row.starts_with(&expected), "{expected:?} is not how this begins: {row}");
     }
 }
+
+#[path = "restore/after_tests.rs"]
+mod after;

@@ -6,6 +6,7 @@ use lifeboat_crds::{ConditionType, EtcdRestore, Reason};
 use lifeboat_decisions::conditions::human_duration;
 use lifeboat_decisions::restore::has_ended;
 
+use super::outcome::{is_being_checked, outcome_text};
 use super::{PAUSE, newest, ready_words};
 use crate::cluster::ClusterConnection;
 use crate::failure::CommandFailure;
@@ -14,6 +15,8 @@ use crate::progress::{ProgressMoment, ProgressPrinter};
 
 /// The object of a restore comes back with its outcome within minutes of the API server.
 const LONGEST_ABSENCE: SignedDuration = SignedDuration::from_mins(15);
+/// The agents stop waiting for the cluster sooner. This limit is for agents that report no checks.
+const LONGEST_CHECK: SignedDuration = SignedDuration::from_mins(2);
 
 /// Follows a restore to its end.
 pub async fn run_watch(cluster: &ClusterConnection, name: Option<&str>) -> Result<CommandAnswer, CommandFailure> {
@@ -29,6 +32,7 @@ pub async fn run_watch(cluster: &ClusterConnection, name: Option<&str>) -> Resul
     let mut looked = Ok(cluster.get_as::<EtcdRestore>(&name).await?);
     // How long is told by this machine alone: there may be nobody else to ask.
     let mut last_seen = Timestamp::now();
+    let mut ended = None;
     loop {
         let moment = match looked {
             Ok(restore) => {
@@ -36,8 +40,12 @@ pub async fn run_watch(cluster: &ClusterConnection, name: Option<&str>) -> Resul
                 match follow(&restore) {
                     RestoreState::Going(moment) => moment,
                     RestoreState::Ended(answer) => {
-                        progress.clear();
-                        return Ok(answer);
+                        let waited = last_seen.duration_since(*ended.get_or_insert(last_seen));
+                        if !is_being_checked(&restore) || waited >= LONGEST_CHECK {
+                            progress.clear();
+                            return Ok(answer);
+                        }
+                        ProgressMoment::of("etcd is restored; checking that the cluster works")
                     }
                 }
             }
@@ -89,6 +97,8 @@ fn follow(restore: &EtcdRestore) -> RestoreState {
     };
     let text = format!("Restore {name}: {words}\n");
     if has_ended(restore) {
+        // The exit code describes the restore, whatever the checks found.
+        let text = text + &outcome_text(restore);
         return RestoreState::Ended(CommandAnswer { text, is_well: super::is_true(restore, ConditionType::Complete) });
     }
     match reason {

@@ -2,6 +2,7 @@
 //! once all masters have staged they would wait for it. Reads the location and the first bytes of etcd's snapshot;
 //! writes nothing but this host's id, where it has none.
 
+use std::path::Path;
 use std::time::Duration;
 
 use lifeboat_archives::archive::encryption::parse_recipients;
@@ -23,7 +24,7 @@ const BEGINS_WITHIN: Duration = Duration::from_secs(10);
 /// Why the location would not take this master's backup, in words; nothing where it would, or where that cannot be
 /// known.
 pub async fn find_refusal_of_location(
-    site: &RestoreHost,
+    state_dir: &Path,
     (spec, store): (&EtcdBackupLocationSpec, &dyn ObjectStore),
     cluster: &str,
 ) -> Option<String> {
@@ -33,7 +34,7 @@ pub async fn find_refusal_of_location(
     if let Some(Err(error)) = spec.encryption.as_ref().map(parse_recipients) {
         return Some(error.to_string());
     }
-    let me = match read_or_mint_host_id(&site.node.state_dir) {
+    let me = match read_or_mint_host_id(state_dir) {
         Ok(me) => me,
         Err(error) => return Some(error.to_string()),
     };

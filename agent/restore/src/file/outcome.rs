@@ -156,6 +156,7 @@ fn told(result: FileRestoreResult) -> LastRestore {
         outage_seconds: None,
         time: Some(Time(whole_seconds(time))),
         spec: None,
+        safety_backup: None,
     }
 }
 

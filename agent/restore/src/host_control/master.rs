@@ -32,6 +32,7 @@ use crate::file::waiting::find_pending_operation;
 use crate::host_restores::HostRestoreError;
 use crate::host_restores::restore_host::RestoreHost;
 use crate::host_restores::runtimes::runtime_for_order;
+use crate::host_restores::safety_record::{SAFETY_ID, SafetyRecord};
 
 /// So often an etcd may end by itself on undecided data: a minute's worth. The others need not wait out their time for
 /// it.
@@ -52,7 +53,7 @@ type ServedFactsTask = JoinHandle<Result<(MemberClient, ServedFacts), String>>;
 
 #[async_trait]
 pub trait SafetyBackupTaker: Send + Sync {
-    async fn take(&self, stop: &CancellationToken) -> Result<String, HostControlError>;
+    async fn take(&self, stop: &CancellationToken) -> Result<SafetyRecord, HostControlError>;
 }
 
 pub struct MasterHostControl {
@@ -115,7 +116,7 @@ impl MasterHostControl {
     }
 
     fn safety_file(&self) -> PathBuf {
-        self.file("safety")
+        self.file(SAFETY_ID)
     }
 
     /// What an etcd that runs alone says. Asked once of each process: its hash at one revision does not change, and
@@ -191,7 +192,8 @@ impl MasterHostControl {
             return Err(permanent_error("only the master that started the restore takes the safety backup"));
         };
         let taken = safety.take(stop).await?;
-        crashsafe::replace_file(&self.safety_file(), taken.as_bytes(), 0o600).map_err(transient_error)
+        taken.write(&self.trees.directory().root).map_err(transient_error)?;
+        crashsafe::replace_file(&self.safety_file(), taken.backup_id.as_bytes(), 0o600).map_err(transient_error)
     }
 
     async fn stage(&self, stop: &CancellationToken) -> EffectResult {

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use lifeboat_crds::mark::{Outcome, RestoreVerdict};
 use lifeboat_crds::member::LastRestore;
 use lifeboat_crds::order::Order;
-use lifeboat_crds::restore::NodeProgress;
+use lifeboat_crds::restore::{NodeProgress, SafetyBackupReference};
 use lifeboat_crds::{NodeName, Time, status_message, whole_seconds};
 use lifeboat_executor::RestoreDirectory;
 use lifeboat_protocol::ProtocolPhase;
@@ -15,6 +15,10 @@ use crate::cluster::plan::NAMESPACE as HOST;
 use crate::cluster::request::read_request;
 use crate::host_restores::local_status::{LocalRestoreStatus, newest_first, read_local_status};
 use crate::host_restores::progress::ExecutorProgress;
+use crate::host_restores::safety_record::SafetyRecord;
+
+/// How many restores before the last one are reported.
+const MOST_EARLIER: usize = 5;
 
 /// How far a master is, for `status.nodes`. Times are those of what the executor said, so that nothing new is nothing
 /// to write.
@@ -56,6 +60,8 @@ const fn step_of(phase: ProtocolPhase) -> &'static str {
 #[derive(Default)]
 pub struct RestoreHistory {
     pub last_ended: Option<LastRestore>,
+    /// Those that ended before it, newest first.
+    pub earlier: Vec<LastRestore>,
     /// Whether one has put the data of an older time in place and has not ended yet.
     pub is_rewinding: bool,
 }
@@ -66,24 +72,40 @@ pub struct RestoreHistory {
 /// back knows neither of them, and would have the earlier made again in the place of the later.
 pub fn read_history(lifeboat: &Path) -> RestoreHistory {
     let (mut is_followed, mut is_rewinding) = (false, false);
-    // Asked with every look at the host: what is older than the newest that has ended need not be read.
-    let last_ended = newest_first(lifeboat).unwrap_or_default().into_iter().find_map(|(id, directory)| {
-        // Of one that has ended, its end.
-        let written = std::fs::metadata(directory.journal()).and_then(|meta| meta.modified()).ok()?;
-        let time = whole_seconds(Timestamp::try_from(written).ok()?);
-        let standing = read_local_status(&directory, &id).ok()?;
-        is_followed |= standing.outcome.is_none();
-        let rewinds = |phase| {
-            matches!(
-                phase,
-                ProtocolPhase::Serving | ProtocolPhase::InDoubt | ProtocolPhase::Obeying(RestoreVerdict::Commit)
-            )
-        };
-        is_rewinding |= standing.step.is_some_and(rewinds);
-        let last = told(standing.outcome?, &standing, &directory.read_order_alone().ok()?, &directory, time);
-        Some(LastRestore { spec: last.spec.filter(|_| !is_followed), ..last })
-    });
-    RestoreHistory { last_ended, is_rewinding }
+    let mut ended: Vec<LastRestore> = Vec::new();
+    // Called at every poll of the host, so only the newest are read.
+    for (id, directory) in newest_first(lifeboat).unwrap_or_default() {
+        let Ok(status) = read_local_status(&directory, &id) else { continue };
+        if ended.is_empty() {
+            is_followed |= status.outcome.is_none();
+            is_rewinding |= status.step.is_some_and(rewinds);
+        }
+        ended.extend(read_report(&status));
+        if ended.len() > MOST_EARLIER {
+            break;
+        }
+    }
+    let mut ended = ended.into_iter();
+    let last_ended = ended.next().map(|last| LastRestore { spec: last.spec.filter(|_| !is_followed), ..last });
+    RestoreHistory { last_ended, earlier: ended.map(as_earlier).collect(), is_rewinding }
+}
+
+/// A report without its long texts, for the list of earlier restores.
+pub fn as_earlier(report: LastRestore) -> LastRestore {
+    LastRestore { spec: None, message: String::new(), ..report }
+}
+
+const fn rewinds(phase: ProtocolPhase) -> bool {
+    matches!(phase, ProtocolPhase::Serving | ProtocolPhase::InDoubt | ProtocolPhase::Obeying(RestoreVerdict::Commit))
+}
+
+/// `None` if the restore has not ended.
+fn read_report(status: &LocalRestoreStatus) -> Option<LastRestore> {
+    let directory = &status.directory;
+    // The journal was last written when the restore ended.
+    let written = std::fs::metadata(directory.journal()).and_then(|meta| meta.modified()).ok()?;
+    let time = whole_seconds(Timestamp::try_from(written).ok()?);
+    Some(told(status.outcome?, status, &directory.read_order_alone().ok()?, directory, time))
 }
 
 fn told(
@@ -125,6 +147,9 @@ fn told(
         outage_seconds: standing.outage_seconds.and_then(|seconds| i64::try_from(seconds).ok()),
         time: Some(Time(time)),
         spec: read_request(directory).ok().flatten(),
+        safety_backup: SafetyRecord::read(directory.root()).map(|SafetyRecord { backup_id, location, sha256: _ }| {
+            SafetyBackupReference { backup_id, location, node_name: order.author.clone() }
+        }),
     }
 }
 

@@ -92,6 +92,8 @@ pub(crate) const fn is_permanent(reason: Reason) -> bool {
         | Reason::AnotherRestoreActive
         | Reason::AlreadyRestored
         | Reason::RolledBack
+        | Reason::ChecksFailed
+        | Reason::ChecksIncomplete
         | Reason::FilesMissing
         | Reason::InDoubt
         | Reason::RehearsalFailed

@@ -154,6 +154,11 @@ fn next_probe(asked: &Assignment, answer: &LocationResult, tasks: &LocationTaskI
     // A time that lies ahead is of a clock that was wrong.
     let probed = status.last_probe_time.as_ref().map(|time| time.0).filter(|time| time <= now);
     let Some(probed) = probed else { return *now };
+    // A restore reverts the status, and perhaps the credentials: the last probe says nothing about them.
+    let restores = members.iter().filter_map(|seen| seen.member.status.as_ref()?.facts.last_restore.as_ref());
+    if restores.filter_map(|restore| restore.time.as_ref()).any(|ended| probed < ended.0 && ended.0 <= *now) {
+        return *now;
+    }
     let is_in_doubt = newest_failure.is_some_and(|failed| failed > probed && failed <= *now);
     let period = match trouble {
         // Runs meet trouble long before the next probe would.

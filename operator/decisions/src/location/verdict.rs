@@ -241,6 +241,8 @@ fn outcome(reason: Reason, message: &str, since: Timestamp, now: Timestamp) -> R
         | Reason::AlreadyRestored
         | Reason::Restored
         | Reason::RolledBack
+        | Reason::ChecksFailed
+        | Reason::ChecksIncomplete
         | Reason::Cancelled
         | Reason::Superseded => ReadyState::failing_for_now(reason, message),
     }

@@ -29,7 +29,7 @@ pub(super) fn is_over(conditions: &[Condition]) -> bool {
 }
 
 /// Why a restore is Failed, if it is. A reason of another version ends it all the same.
-fn failed_for(conditions: &[Condition]) -> Option<Reason> {
+pub(super) fn failed_for(conditions: &[Condition]) -> Option<Reason> {
     let failed = find(conditions, ConditionType::Failed).filter(|failed| failed.status == "True")?;
     Some(Reason::parse(&failed.reason).unwrap_or(Reason::DeadlineExceeded))
 }
@@ -38,6 +38,9 @@ impl RestoreEvaluation<'_> {
     /// Where the restore stands, and what is to be done.
     pub(super) fn stand(&mut self) -> ConditionsUpdate {
         let is_anew = self.begin_attempt();
+        if let Some(report) = self.reverted_outcome().filter(|_| !is_anew) {
+            return self.end_from_history(report);
+        }
         // These stay, whatever the masters tell: they are about the request, not about what was carried out.
         if matches!(
             failed_for(&self.status.conditions),
@@ -53,6 +56,8 @@ impl RestoreEvaluation<'_> {
             return ConditionsUpdate::Kept;
         }
         if let Some(restored) = self.rewound().filter(|_| !is_anew) {
+            // No step is in progress any more.
+            self.status.step = None;
             let words = format!(
                 "the cluster was restored at {restored}, and this EtcdRestore is older than that; raise spec.attempt \
                  to run it anyway"
@@ -95,7 +100,7 @@ impl RestoreEvaluation<'_> {
 
     /// When older data took the place of that in which this request was made. A time that lies ahead is of a clock that
     /// is wrong.
-    fn rewound(&self) -> Option<Timestamp> {
+    pub(super) fn rewound(&self) -> Option<Timestamp> {
         let told =
             self.observed.members.iter().filter_map(|seen| seen.member.status.as_ref()?.facts.last_restore.as_ref());
         let done = told.filter(|restore| restore.outcome == LastRestore::RESTORED);
@@ -105,7 +110,7 @@ impl RestoreEvaluation<'_> {
     }
 
     /// When this attempt was begun, by the last sign of it.
-    fn begun(&self) -> Timestamp {
+    pub(super) fn begun(&self) -> Timestamp {
         let created = self.observed.restore.metadata.creation_timestamp.as_ref().map_or(self.now, |time| time.0);
         // An attempt that was raised shows everything anew, and is not approved from its beginning on.
         let approved = condition_since(&self.status.conditions, ConditionType::Approved, ConditionStatus::False);

@@ -5,7 +5,7 @@ use lifeboat_crds::event::EventReason;
 use lifeboat_crds::member::LastRestore;
 use lifeboat_crds::{ConditionType, EtcdRestoreSpec, Reason};
 
-use super::{ConditionsUpdate, RestoreEvaluation, RestoreTarget, workers};
+use super::{ConditionsUpdate, RestoreEvaluation, RestoreTarget, undo, workers};
 use crate::TrackedAgent;
 use crate::assignment::node_of;
 use crate::conditions::{ConditionDraft, ReadyReason, ReadyState, is_true};
@@ -27,8 +27,12 @@ pub(super) struct RestoreReports<'o> {
 }
 
 impl RestoreReports<'_> {
+    pub(super) fn is_restored(&self) -> bool {
+        self.ended == ReportedOutcome::Restored
+    }
+
     /// When the first of them had ended: what anybody heard since was restored data.
-    fn ended_at(&self) -> Option<Timestamp> {
+    pub(super) fn ended_at(&self) -> Option<Timestamp> {
         self.tales.iter().filter_map(|tale| Some(tale.time.as_ref()?.0)).min()
     }
 }
@@ -149,6 +153,8 @@ impl<'o> RestoreEvaluation<'o> {
         let words = with_more(words, &newest.message) + &workers::describe_workers(self.status.workers.as_ref());
         let reapply = format!("kubectl lifeboat restore reapply {}", self.name());
         let words = format!("{words}. To re-apply Lifeboat's settings from before the restore, run `{reapply}`");
+        let safety = tales.iter().find_map(|tale| tale.safety_backup.as_ref());
+        let words = words + &safety.map(|safety| undo::undo_sentence(self.name(), safety)).unwrap_or_default();
         if !is_shown {
             self.events.push(EventDraft::new(EventReason::RestoreSucceeded, words.clone()));
         }

@@ -42,7 +42,7 @@ impl RestoreEvaluation<'_> {
         let annotations = self.observed.restore.metadata.annotations.as_ref();
         let other_cluster = annotations.and_then(|all| all.get(label::ALLOW_OTHER_CLUSTER)).map(String::as_str);
         let source = resolve_source(request, other_cluster, &self.observed.backups, &self.observed.locations, planned);
-        match source {
+        match self.unlisted_safety_backup(request).map_or(source, RestoreSourceLookup::Found) {
             RestoreSourceLookup::Found(backup) => self.plan_with(request, &backup),
             RestoreSourceLookup::Unfinished(words) => {
                 self.status.plan = None;

@@ -34,7 +34,7 @@ pub fn is_candidate(request: &ClusterRestore, backup: &EtcdBackup) -> bool {
         let id = backup.status.as_ref().and_then(|status| status.backup_id.as_ref());
         *place == location_ref.name && id == Some(backup_id)
     });
-    by_name || by_latest || by_archive
+    by_name || by_latest || by_archive || super::undo::is_named_by_id(source, backup)
 }
 
 /// The backup that a request means, given the one that its plan names.

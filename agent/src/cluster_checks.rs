@@ -1,0 +1,150 @@
+//! Checks the cluster from a control-plane node, with that node's admin kubeconfig (docs/adr/074). Only reads the
+//! cluster; writes and deletes one test object in a location that is given as a file.
+
+use std::io::{self, Write};
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use jiff::Timestamp;
+use kube::Client;
+use lifeboat_archives::archives::{ArchiveLocationArguments, ClusterArchives};
+use lifeboat_crds::NodeName;
+use lifeboat_crds::cluster_check::ClusterCheck;
+use lifeboat_decisions::cluster_checks::observed::{ObservedCluster, ObservedLocation, Unobserved};
+use lifeboat_decisions::cluster_checks::{CheckTimes, checks_text, evaluate_cluster};
+use lifeboat_master::host::discovery::EtcdDiscovery;
+use lifeboat_master::host::files::HostRoot;
+use lifeboat_master::kubeadm::master::kubeconfig_path;
+use lifeboat_process::connection::read_config;
+use lifeboat_recovery::cluster_probe::{ClusterProbe, client_at};
+use lifeboat_recovery::failure::with_causes;
+use lifeboat_restore::cluster::safety::find_refusal_of_location;
+use lifeboat_restore::cluster::sealing::check_store_can_coordinate;
+use lifeboat_restore::host_restores::restore_host::RestoreHost;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+/// How a node reaches its cluster.
+#[derive(Clone, Debug)]
+pub struct NodeAccess {
+    pub node: String,
+    pub kubeconfig: PathBuf,
+    /// The node's own API server. The kubeconfig's endpoint may be a load balancer that leads nowhere yet.
+    pub api_server: Option<SocketAddr>,
+}
+
+impl NodeAccess {
+    pub fn new(node: &str, root: &HostRoot, discovery: &EtcdDiscovery) -> Self {
+        let api_server = discovery.api_server_port.map(|_| discovery.api_server_socket());
+        Self { node: node.to_owned(), kubeconfig: root.resolve(&kubeconfig_path("admin")), api_server }
+    }
+
+    pub fn of(host: &RestoreHost) -> Self {
+        Self::new(host.name.as_str(), &host.node.options.root, host.node.discovery())
+    }
+
+    /// `namespace` is that of the locations, if it is known.
+    pub async fn probe(&self, namespace: Option<&str>) -> Result<ClusterProbe, Unobserved> {
+        let mut config = read_config(Some(&self.kubeconfig)).await.map_err(|_| unusable(&self.kubeconfig))?;
+        // HTTPS_PROXY is meant for stores, and retries would hide the status codes that are evaluated.
+        config.proxy_url = None;
+        config.default_retry = false;
+        let client = match self.api_server {
+            Some(address) => client_at(&config, address)?,
+            None => Client::try_from(config.clone()).map_err(|error| Unobserved::Denied(with_causes(&error)))?,
+        };
+        let server_name = if self.api_server.is_some() { self.node.clone() } else { config.cluster_url.to_string() };
+        let (node, namespace) = (Some(self.node.clone()), namespace.map(str::to_owned));
+        Ok(ClusterProbe { client, server_name, direct: Some(config), node, namespace })
+    }
+}
+
+fn unusable(kubeconfig: &Path) -> Unobserved {
+    Unobserved::Denied(format!(
+        "{} is not a usable kubeconfig; run `lifeboat restore check --kubeconfig FILE`",
+        kubeconfig.display()
+    ))
+}
+
+/// The checks at the end of a command.
+pub struct CommandChecks {
+    pub access: NodeAccess,
+    /// When the restore or rebuild ended, if there was one.
+    pub restored: Option<Timestamp>,
+    /// The longest wait for components that are starting.
+    pub timeout: Duration,
+    /// The location that the command was given, as this node found it.
+    pub location: Option<ObservedLocation>,
+}
+
+impl CommandChecks {
+    /// Repeats the checks while `should_wait` holds, then prints them. An interrupt ends only the waiting.
+    pub async fn run(
+        &self,
+        should_wait: impl Fn(&ObservedCluster, &[ClusterCheck]) -> bool,
+        out: &mut (dyn Write + Send),
+        cancel: &CancellationToken,
+    ) -> io::Result<(ObservedCluster, Vec<ClusterCheck>)> {
+        let deadline = Instant::now() + self.timeout;
+        let probe = self.access.probe(None).await;
+        let mut observed = ObservedCluster::unobserved(&Unobserved::Unavailable("interrupted".to_owned()));
+        let mut has_waited = false;
+        while let Some(latest) = cancel.run_until_cancelled(Box::pin(self.observe(&probe))).await {
+            observed = latest;
+            if Instant::now() >= deadline || !should_wait(&observed, &self.evaluate(&observed, true)) {
+                break;
+            }
+            if !std::mem::replace(&mut has_waited, true) {
+                let seconds = self.timeout.as_secs();
+                writeln!(out, "\nChecking the cluster, for up to {seconds} s. Ctrl-C ends only the waiting.")?;
+                out.flush()?;
+            }
+            cancel.run_until_cancelled(tokio::time::sleep(POLL_INTERVAL)).await;
+        }
+        // What was still pending when the waiting ended early is not known to have failed.
+        let checks = self.evaluate(&observed, Instant::now() < deadline);
+        write!(out, "\n{}", checks_text(&checks))?;
+        Ok((observed, checks))
+    }
+
+    async fn observe(&self, probe: &Result<ClusterProbe, Unobserved>) -> ObservedCluster {
+        let mut observed = match probe {
+            Ok(probe) => probe.observe().await,
+            Err(why) => ObservedCluster::unobserved(why),
+        };
+        if let Ok(locations) = &mut observed.locations {
+            locations.extend(self.location.clone());
+        }
+        observed
+    }
+
+    fn evaluate(&self, observed: &ObservedCluster, is_starting: bool) -> Vec<ClusterCheck> {
+        evaluate_cluster(observed, &CheckTimes { restored: self.restored, is_starting, now: Timestamp::now() })
+    }
+}
+
+/// Whether this node can write a backup to the location of a file. A cluster without the operator has no other.
+pub async fn probe_location(
+    node: &NodeName,
+    state_dir: &Path,
+    location: &ArchiveLocationArguments,
+    cancel: &CancellationToken,
+) -> ObservedLocation {
+    let file = location.read_location_file();
+    let name = file.as_ref().map_or_else(|_| "of --location".to_owned(), |file| file.name());
+    let problem = match (file, ClusterArchives::open(location, cancel).await) {
+        (Err(error), _) => Some(error.to_string()),
+        (_, Err(error)) => Some(error.to_string()),
+        (Ok(file), Ok(archives)) => {
+            let (spec, store) = (file.location().spec, archives.store.as_ref());
+            match find_refusal_of_location(state_dir, (&spec, store), &archives.cluster).await {
+                Some(refusal) => Some(refusal),
+                None => check_store_can_coordinate(store, node).await.err().map(|error| error.to_string()),
+            }
+        }
+    };
+    ObservedLocation { name, probed: Some(Timestamp::now()), problem }
+}

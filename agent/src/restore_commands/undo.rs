@@ -1,0 +1,86 @@
+//! `restore undo`: `restore start` with the safety backup that this node recorded for a restore.
+
+use std::io::Write;
+
+use lifeboat_archives::archives::ArchiveLocationArguments;
+use lifeboat_crds::mark::Outcome;
+use lifeboat_crds::order::{OrderedSafety, RestoreId};
+use lifeboat_restore::host_restores::HostRestoreError;
+use lifeboat_restore::host_restores::local_status::local_restores;
+use lifeboat_restore::host_restores::restore_host::{RestoreHost, discover_restore_host};
+use lifeboat_restore::host_restores::safety_record::SafetyRecord;
+use tokio_util::sync::CancellationToken;
+
+use super::start::{self, RestoreStartArguments};
+
+/// The positional argument is the ID of a restore here, and `--latest` means the last restore.
+pub async fn run(
+    mut arguments: RestoreStartArguments,
+    out: &mut (dyn Write + Send),
+    cancel: &CancellationToken,
+) -> Result<(), HostRestoreError> {
+    let host = discover_restore_host(arguments.site.clone()).await?;
+    let id = find_restore(&host, arguments.backup.as_deref())?;
+    let safety = find_safety_backup(&host, &id).map_err(HostRestoreError::Refused)?;
+    arguments.backup = Some(safety.backup_id);
+    arguments.trust = arguments.trust.or(safety.sha256);
+    start::run(arguments, out, cancel).await
+}
+
+/// How to undo a restore that has just ended.
+pub fn undo_text(host: &RestoreHost, id: &RestoreId, location: &ArchiveLocationArguments) -> String {
+    match find_safety_backup(host, id) {
+        Ok(SafetyRecord { backup_id, .. }) => {
+            let is_encrypted = location.read_location_file().is_ok_and(|it| it.location().spec.encryption.is_some());
+            let identity = if is_encrypted { " --identity KEYFILE" } else { "" };
+            format!(
+                "The previous state is in safety backup {backup_id}. To undo this restore, run on this node:\n\n  \
+                 lifeboat restore undo {id} {}{identity}\n",
+                location.command_line()
+            )
+        }
+        Err(why) => format!("Undo: {why}.\n"),
+    }
+}
+
+fn find_restore(host: &RestoreHost, wanted: Option<&str>) -> Result<RestoreId, HostRestoreError> {
+    let mut restores = local_restores(host)?.into_iter();
+    // The EtcdRestore of a restore that was started on a node has this prefix.
+    let wanted = wanted.map(|id| id.trim_start_matches("api-less-"));
+    let found = restores.find(|restore| match wanted {
+        Some(id) => restore.restore_id.as_str() == id,
+        None => restore.outcome == Some(Outcome::Committed),
+    });
+    let Some(restore) = found else {
+        let which = wanted.map_or_else(|| "no completed restore".to_owned(), |id| format!("no restore {id}"));
+        return Err(HostRestoreError::Refused(format!(
+            "this node has {which}. `lifeboat restore status` lists the IDs of its restores"
+        )));
+    };
+    let id = restore.restore_id;
+    match restore.outcome {
+        Some(Outcome::Committed) => Ok(id),
+        Some(Outcome::RolledBack) => {
+            Err(HostRestoreError::Refused(format!("restore {id} was rolled back, so there is nothing to undo")))
+        }
+        None => Err(HostRestoreError::Refused(format!(
+            "restore {id} is still in progress. To stop it, run `lifeboat restore cancel`"
+        ))),
+    }
+}
+
+/// The error says where else the previous state may be.
+fn find_safety_backup(host: &RestoreHost, id: &RestoreId) -> Result<SafetyRecord, String> {
+    let directory = host.restore(id);
+    SafetyRecord::read(directory.root()).ok_or_else(|| match directory.read_order_alone() {
+        Ok(order) if order.author != host.name && order.safety != OrderedSafety::Skipped => format!(
+            "only node {0} knows the safety backup of restore {id}. Run `lifeboat restore undo {id} --location FILE` \
+             on {0}, or pass the safety backup from `lifeboat backup list` to `lifeboat restore start`",
+            order.author
+        ),
+        Ok(_) | Err(_) => format!(
+            "restore {id} took no safety backup, so it cannot be undone. `lifeboat backup list` shows the backups \
+             that you can restore instead"
+        ),
+    })
+}

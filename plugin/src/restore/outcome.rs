@@ -1,0 +1,44 @@
+//! The last lines of `restore watch`: the outcome, how to undo it, and whether the cluster works. Pure.
+
+use lifeboat_crds::condition::find;
+use lifeboat_crds::restore::SafetyBackupReference;
+use lifeboat_crds::{Condition, ConditionType, EtcdRestore, Reason};
+use lifeboat_decisions::cluster_checks::checks_text;
+use lifeboat_decisions::screen::ScreenText;
+
+fn condition(restore: &EtcdRestore, type_: ConditionType) -> Option<&Condition> {
+    find(&restore.status.as_ref()?.conditions, type_)
+}
+
+/// Whether the agents are still waiting for the cluster to start.
+pub fn is_being_checked(restore: &EtcdRestore) -> bool {
+    let health = condition(restore, ConditionType::ClusterHealthy);
+    health.is_some_and(|health| Reason::parse(&health.reason) == Some(Reason::Pending))
+}
+
+/// What follows the message of a restore that has ended.
+pub fn outcome_text(restore: &EtcdRestore) -> String {
+    let name = restore.metadata.name.as_deref().unwrap_or_default();
+    let Some(status) = &restore.status else { return String::new() };
+    let mut screen = ScreenText::new(usize::MAX);
+    if let Some(undone) = condition(restore, ConditionType::Undone) {
+        screen.paragraph(&format!("It was undone: {}.", undone.message));
+        return screen.into_text();
+    }
+    if let Some(SafetyBackupReference { backup_id, location, node_name }) = &status.safety_backup {
+        let id = status.restore_id.as_deref().unwrap_or("--latest");
+        let file = location.as_ref().map(|name| format!("/var/lib/lifeboat/locations/{name}/location.yaml"));
+        screen.gap();
+        screen.paragraph(&format!("To undo this restore, from safety backup {backup_id}:"));
+        screen.verbatim(&format!("kubectl lifeboat restore undo {name}"));
+        screen.paragraph(&format!("Without the API, as root on {node_name}:"));
+        screen.verbatim(&format!("lifeboat restore undo {id} --location {}", file.as_deref().unwrap_or("FILE")));
+    }
+    let Some(health) = condition(restore, ConditionType::ClusterHealthy) else { return screen.into_text() };
+    screen.gap();
+    if status.checks.is_empty() {
+        screen.paragraph(&format!("The cluster was not checked. {}", health.message));
+        return screen.into_text();
+    }
+    screen.into_text() + &checks_text(&status.checks)
+}

@@ -1,0 +1,147 @@
+//! `restore undo`: an ordinary EtcdRestore of the safety backup that another restore took.
+
+use std::io::IsTerminal;
+
+use lifeboat_crds::condition::find;
+use lifeboat_crds::reference::KeySelector;
+use lifeboat_crds::restore::{ClusterRestore, Decryption, RestoreSource, SafetyBackup};
+use lifeboat_crds::{API_VERSION, ConditionType, EtcdRestore, NodeName, ObjectName};
+use lifeboat_decisions::restore::has_ended;
+use lifeboat_decisions::restore::undo::safety_backup_name;
+use serde_json::json;
+
+use super::plan_screen::plan_screen;
+use super::{code_to_approve, is_true, run_approve, wait_for_plan, watch};
+use crate::cli::{SecretKey, UndoRestoreArguments};
+use crate::cluster::{ClusterConnection, parse};
+use crate::failure::CommandFailure;
+use crate::output::CommandAnswer;
+
+/// Leaves room for a prefix and a number within the 253 characters of a name.
+const LONGEST_NAME: usize = 240;
+
+/// On a terminal it shows the plan, asks, and follows the restore. Elsewhere it ends with the plan, as `plan` does.
+pub async fn run_undo(
+    cluster: &ClusterConnection,
+    arguments: &UndoRestoreArguments,
+    width: usize,
+) -> Result<CommandAnswer, CommandFailure> {
+    let request = undo_request(&cluster.get_as(&arguments.restore).await?, arguments)?;
+    let existing = cluster.read::<EtcdRestore>("").await?.items;
+    let (name, exists) = undo_name(&arguments.restore, &request, &existing);
+    if !exists {
+        let object = json!({"apiVersion": API_VERSION, "kind": "EtcdRestore",
+            "metadata": {"name": name, "namespace": cluster.namespace}, "spec": {"cluster": request}});
+        cluster.create::<EtcdRestore>(object).await?;
+    }
+    let (object, is_well) = wait_for_plan(cluster, &name).await?;
+    let undo: EtcdRestore = parse(object)?;
+    if !std::io::stdin().is_terminal() || code_to_approve(&name, &undo).is_err() {
+        return Ok(CommandAnswer { text: plan_screen(&undo, cluster.time().await?, width), is_well });
+    }
+    run_approve(cluster, &name, None, width).await?;
+    watch::run_watch(cluster, Some(&name)).await
+}
+
+/// Timeouts, kubelet restarts and the identity are those of the restore. Lost nodes are not: they may have rejoined.
+fn undo_request(restore: &EtcdRestore, arguments: &UndoRestoreArguments) -> Result<ClusterRestore, CommandFailure> {
+    let UndoRestoreArguments { restore: name, lost, identity_file, identity_secret } = arguments;
+    let refused = |why: &str| CommandFailure::NotDone(format!("restore {name} cannot be undone: {why}"));
+    let original = restore.spec.cluster.as_ref().ok_or_else(|| refused("it re-initialises one member"))?;
+    if !has_ended(restore) {
+        return Err(refused(&format!("it has not finished. To stop it: kubectl lifeboat restore cancel {name}")));
+    }
+    if !is_true(restore, ConditionType::Complete) {
+        return Err(refused("it did not succeed"));
+    }
+    let status = restore.status.clone().unwrap_or_default();
+    if let Some(undone) = find(&status.conditions, ConditionType::Undone) {
+        return Err(refused(&format!("it was undone already ({})", undone.message)));
+    }
+    let backup = status.safety_backup.as_ref().and_then(safety_backup_name).ok_or_else(|| {
+        refused(match original.safety_backup {
+            SafetyBackup::Skip => "it took no safety backup. `kubectl lifeboat list` shows the other backups",
+            SafetyBackup::Required | SafetyBackup::BestEffort => {
+                "no node has reported a safety backup for it. If `kubectl lifeboat list` shows one, pass it to \
+                 `kubectl lifeboat restore plan --from-backup`"
+            }
+        })
+    })?;
+    let secret = identity_secret.clone().map(|SecretKey { name, key }| KeySelector { name, key });
+    let given = (secret.is_some() || identity_file.is_some())
+        .then(|| Decryption { identity_secret_ref: secret, host_file: identity_file.clone() });
+    Ok(ClusterRestore {
+        from: RestoreSource { backup_ref: Some(ObjectName { name: backup }), ..RestoreSource::default() },
+        lost: lost.iter().cloned().map(NodeName).collect(),
+        coordination_ref: None,
+        hold_before_release: false,
+        safety_backup: SafetyBackup::default(),
+        decryption: given.or_else(|| original.decryption.clone()),
+        restart_kubelets: original.restart_kubelets,
+        timeouts: original.timeouts.clone(),
+    })
+}
+
+/// The name of the undo, and whether it exists. Repeating the command continues the same request. A request is
+/// immutable, so different flags, or another try after a failure, get a new name.
+fn undo_name(restore: &str, request: &ClusterRestore, existing: &[EtcdRestore]) -> (String, bool) {
+    let short: String = restore.chars().take(LONGEST_NAME).collect();
+    let base = format!("undo-{}", short.trim_end_matches(['-', '.']));
+    let mut name = base.clone();
+    for number in 2_u32.. {
+        match existing.iter().find(|other| other.metadata.name.as_ref() == Some(&name)) {
+            Some(other) if !has_ended(other) && other.spec.cluster.as_ref() == Some(request) => return (name, true),
+            Some(_) => name = format!("{base}-{number}"),
+            None => break,
+        }
+    }
+    (name, false)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::Value;
+
+    use super::*;
+    use crate::restore::tests::restore;
+
+    fn with_safety() -> Value {
+        json!({"safetyBackup": {"backupId": "20261124-113000-0123abcd", "nodeName": "cp1"}})
+    }
+
+    fn request(restore: &EtcdRestore) -> Result<ClusterRestore, CommandFailure> {
+        let arguments =
+            UndoRestoreArguments { restore: "back".into(), lost: vec![], identity_file: None, identity_secret: None };
+        undo_request(restore, &arguments)
+    }
+
+    #[test]
+    fn only_a_completed_restore_with_a_safety_backup_can_be_undone() {
+        let complete = ("Complete", "Restored");
+        let undo = request(&restore("Restored", "", &[complete], with_safety())).unwrap();
+        assert_eq!(undo.from.backup_ref.unwrap().name, "safety-20261124-113000-0123abcd");
+        for refused in [
+            restore("Running", "", &[], with_safety()),
+            restore("RolledBack", "", &[("Failed", "RolledBack")], with_safety()),
+            restore("Restored", "", &[complete], json!({})),
+            restore("Restored", "", &[complete, ("Undone", "Restored")], with_safety()),
+        ] {
+            assert!(request(&refused).is_err(), "{refused:?}");
+        }
+    }
+
+    #[test]
+    fn a_repeated_undo_continues_unless_the_request_ended_or_differs() {
+        let wanted = request(&restore("Restored", "", &[("Complete", "Restored")], with_safety())).unwrap();
+        let earlier = |more: &[(&str, &str)], request: &ClusterRestore| {
+            let mut undo = restore("AwaitingApproval", "", more, json!({}));
+            (undo.metadata.name, undo.spec.cluster) = (Some("undo-back".into()), Some(request.clone()));
+            undo_name("back", &wanted, &[undo])
+        };
+        assert_eq!(undo_name("back", &wanted, &[]), ("undo-back".into(), false));
+        assert_eq!(earlier(&[], &wanted), ("undo-back".into(), true));
+        assert_eq!(earlier(&[("Failed", "Cancelled")], &wanted), ("undo-back-2".into(), false));
+        let other = ClusterRestore { lost: vec!["cp2".into()], ..wanted.clone() };
+        assert_eq!(earlier(&[], &other), ("undo-back-2".into(), false));
+    }
+}
