@@ -2,6 +2,7 @@
 //! scenario. `.config/nextest.toml` says which of them `make test` runs.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stdout)]
 
+mod after_a_restore;
 mod api_server;
 mod cases_byhand;
 mod cases_clouds;
