@@ -16,6 +16,7 @@ mod readiness;
 mod rehearsal;
 mod replaced_settings;
 mod restore_checks;
+mod restore_detector;
 pub mod run;
 mod watch;
 pub mod worker;

@@ -69,6 +69,8 @@ names! {
         Available,
         /// The location accepts backups of this installation.
         Writable,
+        /// A restore reverted retention or encryption, and the location does not follow the restored settings.
+        HeldAfterRestore,
         /// The last finished backup of the schedule succeeded.
         LastBackupSucceeded,
         /// The schedule's newest backup holds all that `lifeboat rebuild` needs.
@@ -165,6 +167,8 @@ names! {
         Pinned,
         /// A restore interrupted it.
         Interrupted,
+        /// A restore brought back an older setting or annotation, which Lifeboat does not follow without confirmation.
+        RevertedByRestore,
         /// The plan is being made.
         Planning,
         /// The plan has blockers.

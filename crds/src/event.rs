@@ -53,6 +53,8 @@ names! {
         ArchiveOrphaned,
         /// An archive was not deleted: the store has locked it, it is pinned, or the annotation has a wrong value.
         RetentionHeld,
+        /// A restore reverted retention or encryption, and the location does not follow the restored settings.
+        HeldAfterRestore,
         /// A restore's plan has blockers.
         PlanRefused,
         /// A restore failed.

@@ -28,6 +28,9 @@ pub const RECORD: &str = "etcd.lifeboat.dev/record";
 /// Annotation on a location: claims a prefix that other hosts own; the value must be the UID of the cluster's
 /// kube-system. `undo-rebuild-TIME` takes a location back from the masters that were rebuilt at that time.
 pub const TAKE_OVER: &str = "etcd.lifeboat.dev/take-over";
+/// Annotation on a location: accepts settings that a restore reverted; the value must be the ID of the hold, or several
+/// separated by commas.
+pub const ACCEPT_RESTORED: &str = "etcd.lifeboat.dev/accept-restored";
 /// Annotation on a restore: restore a backup of another cluster; the value must be the UID of that cluster's
 /// kube-system.
 pub const ALLOW_OTHER_CLUSTER: &str = "etcd.lifeboat.dev/allow-other-cluster";

@@ -40,6 +40,11 @@ pub fn owner(uid: &str) -> String {
     format!("{uid}/owner.json")
 }
 
+/// `settings.json` of a cluster: the retention and encryption settings that were last in force.
+pub fn settings(uid: &str) -> String {
+    format!("{uid}/settings.json")
+}
+
 /// `pin.json` of a backup: while it is there, no policy deletes the archive.
 pub fn pin(uid: &str, backup: &BackupId) -> String {
     format!("{uid}/backups/{backup}/pin.json")

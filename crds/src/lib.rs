@@ -37,6 +37,7 @@ pub mod restore;
 pub mod schedule;
 mod schema;
 pub mod settings;
+pub mod settings_record;
 pub mod signing;
 pub mod work;
 

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::identifier::NodeName;
 use crate::reference::{KeySelector, ObjectName};
+use crate::settings_record::SettingsReport;
 use crate::work::{Assignment, Execution, TaskError};
 use crate::{Condition, Time};
 
@@ -331,7 +332,7 @@ pub struct EtcdBackupLocationStatus {
     /// Generation the operator last saw; -1 before the first time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// Ready, Available, Writable.
+    /// Ready, Available, Writable, HeldAfterRestore.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
@@ -377,6 +378,9 @@ pub struct EtcdBackupLocationStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub sights: Vec<DirectoryView>,
+    /// Whether a restore reverted retention or encryption, according to `settings.json` in the location.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub settings: Option<SettingsReport>,
 }
 
 /// Which directory a master sees under the location's mount.
@@ -499,6 +503,9 @@ pub struct LocationResult {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub directory_id: Option<String>,
+    /// Whether a restore reverted retention or encryption; absent if the agent could not check that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub settings: Option<SettingsReport>,
 }
 
 /// What a listing of the manifests found. Bounded: what does not fit is told by the next pass.

@@ -183,6 +183,9 @@ pub struct MemberFacts {
     /// Whether the cluster works after the last restore, as seen from this node. Reported for one day.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_checks: Option<ClusterCheckReport>,
+    /// When the agent last detected a restore that Lifeboat did not make, such as one with etcdutl.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub detected_restore_time: Option<Time>,
     /// Why this master could not take part in a restore of all masters; absent if it could.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]

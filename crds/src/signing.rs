@@ -43,6 +43,8 @@ impl SignatureDomain {
     pub const ORDER: Self = Self("etcd.lifeboat.dev/order\n");
     /// `active/<n>.json`, which says which order counts.
     pub const SLOT: Self = Self("etcd.lifeboat.dev/slot\n");
+    /// Of `settings.json`.
+    pub const SETTINGS: Self = Self("etcd.lifeboat.dev/settings\n");
 }
 
 /// Short name of a key: the first 16 hex digits of the SHA-256 of the 32 bytes of its public part.

@@ -28,11 +28,14 @@ impl Controller for LocationController {
     fn wakes(touched: &ChangedObject, stores: &ObjectCaches) -> Vec<String> {
         let ChangedObject { kind, name, schedule: _, location, is_heartbeat } = touched;
         match kind {
-            ResourceKind::Backup if *is_heartbeat => Vec::new(),
+            ResourceKind::Backup | ResourceKind::Schedule | ResourceKind::Restore if *is_heartbeat => Vec::new(),
             ResourceKind::Location => vec![name.clone()],
             ResourceKind::Backup => location.iter().cloned().collect(),
-            ResourceKind::Member => stores.locations.state().iter().map(|location| location.name_any()).collect(),
-            ResourceKind::Schedule | ResourceKind::Restore | ResourceKind::Recovery => Vec::new(),
+            // Agents record the settings of schedules, and a restore may wait for a listing.
+            ResourceKind::Member | ResourceKind::Schedule | ResourceKind::Restore => {
+                stores.locations.state().iter().map(|location| location.name_any()).collect()
+            }
+            ResourceKind::Recovery => Vec::new(),
         }
     }
 
@@ -60,10 +63,11 @@ mod tests {
     }
 
     #[test]
-    fn a_location_is_woken_by_its_backups_and_all_members() {
+    fn a_location_is_woken_by_its_backups_and_all_members_schedules_and_restores() {
         assert_eq!(woken(ResourceKind::Location, "bucket", None, None), ["bucket"]);
         assert_eq!(woken(ResourceKind::Backup, "n1", Some("nightly"), Some("bucket")), ["bucket"]);
         assert_eq!(woken(ResourceKind::Member, "m1", None, None), ["bucket"]);
-        assert_eq!(woken(ResourceKind::Schedule, "nightly", None, Some("bucket")), Vec::<String>::new());
+        assert_eq!(woken(ResourceKind::Schedule, "nightly", None, Some("bucket")), ["bucket"]);
+        assert_eq!(woken(ResourceKind::Restore, "back", None, None), ["bucket"]);
     }
 }

@@ -15,9 +15,11 @@ use lifeboat_decisions::backup::{ArchiveObservation, ObservedBackup};
 use lifeboat_decisions::location::ObservedLocation;
 use lifeboat_decisions::member::ObservedMember;
 use lifeboat_decisions::recovery::ObservedRecovery;
+use lifeboat_decisions::restore::latest::LatestRequest;
 use lifeboat_decisions::restore::recreation::{RestoreRecreation, decide_recreation};
 use lifeboat_decisions::restore::{ObservedRestore, has_ended, is_candidate, pinned_backup};
-use lifeboat_decisions::retention::{ObservedRetention, is_covered, last_restore, past_restores};
+use lifeboat_decisions::restore_hold::settings_digest;
+use lifeboat_decisions::retention::{ObservedRetention, is_covered, last_reported_restore, past_restores};
 use lifeboat_decisions::schedule::{ObservedSchedule, newest_run};
 use lifeboat_decisions::{LocationView, TrackedAgent};
 
@@ -94,7 +96,7 @@ pub fn observe_retention<'a>(
         schedule,
         backups,
         locations: names.into_iter().map(|name| (name.to_owned(), view_location(stores, name))).collect(),
-        last_restore: last_restore(&restores),
+        last_restore: last_restore(stores),
         newest_run: newest_run(backups.iter().copied(), now),
         planned: planned(stores),
         restores: past_restores(&restores),
@@ -177,6 +179,11 @@ fn restores(stores: &ObjectCaches) -> Vec<LastRestore> {
     members.filter_map(|member| member.status.as_ref()?.facts.last_restore.clone()).collect()
 }
 
+/// When the cluster was last restored, by Lifeboat or by another tool.
+fn last_restore(stores: &ObjectCaches) -> Option<Timestamp> {
+    last_reported_restore(readable_objects(&stores.members).iter().filter_map(|guarded| guarded.0.as_ref().ok()))
+}
+
 /// When older data last took the place of the cluster's own, as far as that is known.
 fn last_rewind(stores: &ObjectCaches) -> Option<Timestamp> {
     let done = restores(stores).into_iter().filter(|restore| restore.outcome == LastRestore::RESTORED);
@@ -223,7 +230,10 @@ pub fn observe_location(
     liveness: &LivenessTracker,
     now: Instant,
 ) -> ObservedLocation {
+    let schedules = readable_objects(&stores.schedules);
     ObservedLocation {
+        settings_digest: settings_digest(location, schedules.iter().filter_map(|guarded| guarded.0.as_ref().ok())),
+        needs_listing_from: needs_listing_from(&location.name_any(), stores),
         members: seen_members(stores, liveness, now),
         execution_unchanged_for: unchanged_for(location, liveness, now),
         newest_completion: stores.newest_completion(&location.name_any()),
@@ -232,6 +242,21 @@ pub fn observe_location(
         former_schedules: former_schedules(location, stores),
         location: location.clone(),
     }
+}
+
+/// How recent a listing of a location must be for the restores that wait for one.
+fn needs_listing_from(location: &str, stores: &ObjectCaches) -> Option<Timestamp> {
+    let (last_restore, now) = (last_restore(stores), crate::controller::now());
+    let restores = readable_objects(&stores.restores);
+    let needed = restores.iter().filter_map(|guarded| {
+        let restore = guarded.0.as_ref().ok()?;
+        // Most restores wait for nothing, which is known without searching the backups.
+        LatestRequest::of(restore, &[], last_restore, now).filter(|request| request.concerns(location))?;
+        let around = backups_for_restore(restore, stores);
+        let candidates: Vec<&EtcdBackup> = around.iter().filter_map(|guarded| guarded.0.as_ref().ok()).collect();
+        Some(LatestRequest::of(restore, &candidates, last_restore, now)?.needs_listing_from)
+    });
+    needed.max()
 }
 
 /// Archives of a location that a schedule made which is no more, by its name.

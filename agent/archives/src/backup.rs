@@ -14,6 +14,7 @@ mod members;
 mod opener;
 mod proof;
 mod publisher;
+mod recipients;
 mod rehearsal;
 
 use std::path::PathBuf;
@@ -26,7 +27,7 @@ use lifeboat_crds::location::{AccessMode, EtcdBackupLocationSpec};
 use lifeboat_crds::manifest::{Manifest, ManifestObject};
 use lifeboat_crds::member::{MemberAgreement, MemberDivergence};
 use lifeboat_crds::rehearsal::RehearsalPreparation;
-use lifeboat_crds::{BackupId, NodeName, Time};
+use lifeboat_crds::{BackupId, EtcdBackupLocation, NodeName, Time};
 use lifeboat_etcd::client::{EtcdEndpoint, MemberClient};
 use lifeboat_etcd::snapshot::{SnapshotLimits, SnapshotRequest};
 use lifeboat_etcd::status::fetch_member;
@@ -52,6 +53,7 @@ use self::members::ComparisonRequest;
 pub use self::opener::{BackupLocationOpener, OpenedLocation};
 use self::proof::{BackupProof, UnpublishedArchive, prove_content, prove_members};
 use self::publisher::{BackupPublisher, WritableLocation};
+use self::recipients::fetch_held_recipients;
 use self::rehearsal::fetch_object_counts;
 use crate::archive::encode::PackingOptions;
 use crate::archive::encryption::{AgeRecipients, parse_recipients};
@@ -63,6 +65,7 @@ use crate::archive::transfer::{
 use crate::keyring::Keyring;
 use crate::location::mark::check_directory;
 use crate::location::ownership::{OwnershipChecker, OwnershipClaim, OwnershipError};
+use crate::location::settings::SettingsFile;
 use crate::location::{LocationError, is_conditional};
 
 /// Silence of etcd after which a stream is given up.
@@ -109,6 +112,8 @@ pub struct BackupAttempt {
     pub highest_revision_seen: Option<i64>,
     /// What it does for a later rehearsal.
     pub rehearsal: Option<RehearsalPreparation>,
+    /// When the cluster was last restored, if an agent makes the attempt.
+    pub last_restore: Option<Timestamp>,
 }
 
 impl BackupRunner {
@@ -122,7 +127,8 @@ impl BackupRunner {
         let seconds = u64::try_from(order.object.spec.limits.timeout_seconds).unwrap_or(0);
         let bounds = BackupBounds { deadline: Instant::now() + Duration::from_secs(seconds), cancel };
         progress.enter(TaskStage::Preparing);
-        let (location, recipients) = bounds.within(self.open_location(order)).await??;
+        let object = bounds.within(self.opener.fetch(&order.object.spec.location_ref.name)).await??;
+        let (location, recipients) = bounds.within(self.open_location(order, &object)).await??;
         let keys = bounds.within(self.keyring.current()).await?;
         let shelf = BackupPublisher::new(&location, &self.cluster_uid, &order.backup_id, &keys, cancel);
         if let Some(manifest) = bounds.within(shelf.adopt()).await?? {
@@ -130,6 +136,10 @@ impl BackupRunner {
             return Ok(archive_facts(&manifest, &shelf.manifest_uri()?));
         }
         bounds.within(self.check_ownership(&location, cancel)).await??;
+        let (store, cluster, me) = (location.store.as_ref(), self.cluster_uid.as_str(), &self.host_id);
+        let ownership = OwnershipChecker { store, cluster, me, patience: OWNER_PATIENCE, cancel };
+        let held = fetch_held_recipients(&self.opener, SettingsFile { ownership, keys: &keys }, &object, order);
+        let recipients = bounds.within(Box::pin(held)).await??.or(recipients);
         // On the heap: one within the other they are too much for the stack of a thread.
         Box::pin(self.fill(order, &shelf, recipients.as_ref(), progress, bounds)).await
     }
@@ -351,15 +361,15 @@ impl BackupRunner {
     async fn open_location(
         &self,
         order: &BackupAttempt,
+        location: &EtcdBackupLocation,
     ) -> Result<(WritableLocation, Option<AgeRecipients>), BackupError> {
-        let location = self.opener.fetch(&order.object.spec.location_ref.name).await?;
         let EtcdBackupLocationSpec { access_mode, encryption, s3: _, azure: _, gcs: _, directory: _ } = &location.spec;
         // Before anything else: where encryption is asked for, nothing leaves this host in the clear.
         let recipients = encryption.as_ref().map(parse_recipients).transpose()?;
         match access_mode {
             AccessMode::ReadWrite => {
-                let (store, is_conditional) = (self.opener.open(&location.spec).await?, is_conditional(&location));
-                check_directory(store.as_ref(), &location, &self.node).await?;
+                let (store, is_conditional) = (self.opener.open(&location.spec).await?, is_conditional(location));
+                check_directory(store.as_ref(), location, &self.node).await?;
                 Ok((WritableLocation { store, is_conditional }, recipients))
             }
             AccessMode::ReadOnly => Err(BackupError::ReadOnly(order.object.spec.location_ref.name.clone())),

@@ -7,6 +7,7 @@ mod credentials;
 pub mod mark;
 pub mod ownership;
 pub mod probe;
+pub mod settings;
 mod spec_check;
 
 use std::collections::BTreeMap;

@@ -11,6 +11,7 @@ pub mod hash_kv;
 pub mod object_counts;
 pub mod peer;
 pub mod quota;
+pub mod raft_index;
 mod raw;
 pub mod snapshot;
 pub mod status;

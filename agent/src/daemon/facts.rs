@@ -37,6 +37,8 @@ pub struct MemberFactsInput<'a> {
     pub comparison: Option<&'a ComparisonFinding>,
     /// What became of the last restore of this host.
     pub last_restore: Option<&'a LastRestore>,
+    /// When a restore was detected that Lifeboat did not make.
+    pub detected_restore: Option<Timestamp>,
     /// Why the guard keeps etcd from running here.
     pub held: Option<&'a str>,
     /// Why no restore of all can be carried out by this agent, whatever the host is like.
@@ -65,6 +67,7 @@ pub fn collect_facts(input: &MemberFactsInput<'_>) -> MemberFacts {
         highest_revision_seen,
         comparison,
         last_restore,
+        detected_restore,
         held,
         restore_disabled,
         opening_port,
@@ -121,6 +124,7 @@ pub fn collect_facts(input: &MemberFactsInput<'_>) -> MemberFacts {
         last_restore: last_restore.cloned(),
         earlier_restores: Vec::new(),
         cluster_checks: None,
+        detected_restore_time: detected_restore.map(Time),
         restore_obstacle: restore_disabled.map(str::to_owned).or_else(|| restore_obstacle(discovery)),
         opening_port: opening_port.map(i32::from),
         unreachable_locations: unreachable.clone(),

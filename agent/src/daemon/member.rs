@@ -38,6 +38,7 @@ use super::heartbeat::SELDOM;
 use super::metrics::AgentMetrics;
 use super::readiness::{AgentReadiness, ReadinessNeed};
 use super::restore_checks::RestoreChecker;
+use super::restore_detector::{RestoreDetector, journaled_restore};
 use crate::cluster_checks::NodeAccess;
 use crate::daemon::facts::{MemberFactsInput, certificate_warning, collect_facts};
 
@@ -70,6 +71,7 @@ pub struct MemberKeeper {
     /// Highest revision ever seen.
     pub highest: Arc<HighestRevision>,
     pub comparison: Arc<LastComparison>,
+    pub restores: Arc<RestoreDetector>,
     /// What the guard of this master holds.
     pub guard: GuardDirectory,
     /// Why this agent carries out no restore of all.
@@ -142,6 +144,7 @@ impl MemberKeeper {
             let discovery = EtcdDiscovery::default();
             (HostView { discovery, endpoint: None, not_after: None }, RestoreHistory::default(), None)
         });
+        let journaled = journaled_restore(&history);
         let RestoreHistory { last_ended: last_restore, earlier: earlier_restores, is_rewinding } = history;
         kept.is_rewinding = is_rewinding;
         let HostView { discovery, endpoint, not_after } = view;
@@ -149,6 +152,11 @@ impl MemberKeeper {
             Some(endpoint) => Some(ask(&mut kept.connection, endpoint).await),
             None => None,
         };
+        if let Some((_, client, _)) = &kept.connection
+            && let Err(error) = self.restores.check_raft_index(client, journaled).await
+        {
+            tracing::debug!(%error, "etcd did not report its raft index");
+        }
         let silent_version = if let Some(Ok(status)) = &status {
             self.note_revision(status.revision);
             kept.last_version = Some(status.version.clone());
@@ -180,6 +188,7 @@ impl MemberKeeper {
             highest_revision_seen: self.highest.get(),
             comparison: comparison.as_ref(),
             last_restore: last_restore.as_ref(),
+            detected_restore: self.restores.detected(),
             held: held.as_ref().map(|held| held.words.as_str()),
             restore_disabled: self.restore_disabled.as_deref().or(waiting.as_deref()),
             opening_port: self.opening_port,

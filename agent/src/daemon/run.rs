@@ -4,6 +4,7 @@
 
 mod archive_tasks;
 mod backups;
+mod location_settings;
 mod locations;
 mod recoveries;
 mod rehearsals;
@@ -41,6 +42,7 @@ use super::metrics::{AgentHealth, AgentMetrics};
 use super::opening::{BackupOpener, OpeningPort};
 use super::readiness::{AgentReadiness, ReadinessNeed};
 use super::restore_checks::RestoreChecker;
+use super::restore_detector::RestoreDetector;
 use super::watch::watch_assigned;
 use lifeboat_archives::backup::{BackupLocationOpener, BackupRunner};
 use lifeboat_archives::catalog::LocationLister;
@@ -198,6 +200,7 @@ impl AgentParts {
         let keyring = Arc::new(Keyring::open(client.clone(), &namespace, &state_dir));
         let highest = Arc::new(load_highest(&state_dir));
         let comparison = Arc::new(LastComparison::load(&state_dir));
+        let detector = RestoreDetector::load(host.clone(), &state_dir);
         let guard = GuardDirectory::below(&state_dir);
         let runner = BackupRunner {
             opener: BackupLocationOpener::Api(opener.clone()),
@@ -218,6 +221,7 @@ impl AgentParts {
             runner.clone(),
             opener.clone(),
             Arc::clone(&highest),
+            Arc::clone(&detector),
             Arc::clone(&metrics),
         );
         let restore_disabled = if restore {
@@ -269,7 +273,7 @@ impl AgentParts {
             host_id: host_id.clone(),
             keyring: Arc::clone(&keyring),
         };
-        let locations = LocationWorker::new(reporter.clone(), prober, cataloger);
+        let locations = LocationWorker::new(reporter.clone(), prober, cataloger, Arc::clone(&detector));
         let mut watches = JoinSet::new();
         watches.spawn(watch_assigned(
             client.clone(),
@@ -307,8 +311,12 @@ impl AgentParts {
         let checker = RestoreChecker::new(client.clone(), namespace.clone());
         let opening_port = opening.as_ref().map(|port| port.number);
         if let Some(port) = opening {
-            let rehearsals =
-                RehearsalWorker { reporter: reporter.clone(), backups: Arc::clone(&backup_opener), runner };
+            let rehearsals = RehearsalWorker {
+                reporter: reporter.clone(),
+                backups: Arc::clone(&backup_opener),
+                runner,
+                restores: Arc::clone(&detector),
+            };
             let recoveries =
                 RecoveryWorker { reporter: reporter.clone(), backups: Arc::clone(&backup_opener), kubeconfig };
             watches.spawn(watch_assigned(
@@ -339,6 +347,7 @@ impl AgentParts {
             host_id,
             highest,
             comparison,
+            restores: detector,
             guard,
             restore_disabled: restore_disabled
                 .map(|words| format!("{words}, or use `lifeboat restore` on the masters")),

@@ -147,8 +147,14 @@ pub async fn upload_backup(
     };
     describe(&backup_id, &mut object);
     let highest_revision_seen = HighestRevision::load(&node.state_dir).ok().and_then(|highest| highest.get());
-    let order =
-        BackupAttempt { backup_id: backup_id.clone(), attempt: 1, object, highest_revision_seen, rehearsal: None };
+    let order = BackupAttempt {
+        backup_id: backup_id.clone(),
+        attempt: 1,
+        object,
+        highest_revision_seen,
+        rehearsal: None,
+        last_restore: None,
+    };
     let facts = runner.run(&order, progress, cancel).await.map_err(|error| match error {
         BackupError::Ownership(OwnershipError::OwnedByAnother(others))
             if others.owner.uid == runner.cluster_uid && !others.is_replaced =>

@@ -35,6 +35,7 @@ mod masters_restore;
 mod ownership;
 mod recover_namespace;
 mod restore_by_object;
+mod restore_keeps_safety;
 mod restore_matrix;
 mod restore_member;
 mod restore_of_another;

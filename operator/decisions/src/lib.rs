@@ -16,6 +16,7 @@ pub mod member;
 mod pin;
 pub mod recovery;
 pub mod restore;
+pub mod restore_hold;
 pub mod retention;
 pub mod schedule;
 pub mod screen;

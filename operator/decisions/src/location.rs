@@ -5,6 +5,7 @@
 //! in the API follow what lies in the bucket.
 
 mod directory_views;
+mod holds;
 mod listing;
 mod tasks;
 mod verdict;
@@ -46,6 +47,10 @@ pub struct ObservedLocation {
     pub newest_loss: Option<Timestamp>,
     /// Archives in it of schedules that are no more, by the names of those: no policy deletes them.
     pub former_schedules: BTreeMap<String, usize>,
+    /// The current [`crate::restore_hold::settings_digest`].
+    pub settings_digest: String,
+    /// A restore of the `latest` backup waits for a listing from this time on.
+    pub needs_listing_from: Option<Timestamp>,
 }
 
 /// What is to become of a location.
@@ -69,6 +74,8 @@ pub fn decide_location(observed: &ObservedLocation, now: Timestamp) -> LocationD
         newest_failure,
         newest_loss,
         former_schedules,
+        settings_digest,
+        needs_listing_from,
     } = observed;
     let generation = location.metadata.generation.unwrap_or(0);
     let before = location.status.clone().unwrap_or_default();
@@ -89,6 +96,9 @@ pub fn decide_location(observed: &ObservedLocation, now: Timestamp) -> LocationD
         status.owner = None;
         status.sights = Vec::new();
     }
+    if location.spec.access_mode == AccessMode::ReadOnly {
+        status.settings = None;
+    }
     note_endpoint(&mut status, &location.spec, now);
     copy_facts(&mut status, generation);
     directory_views::keep_present(&mut status.sights, members);
@@ -96,11 +106,16 @@ pub fn decide_location(observed: &ObservedLocation, now: Timestamp) -> LocationD
         .filter(|_| judged.is_available())
         .map_or(judged, |message| LocationHealth::Unavailable { reason: Reason::VerificationFailed, message });
     listing::forget_outdated(&mut status, members, *newest_loss, now);
+    listing::request_listing(&mut status, *needs_listing_from);
     let LocationTaskPlan { assignment, has_agent, look_again } = plan_task(&LocationTaskInput {
         status: &status,
         spec_changed,
         take_over_changed: latest_answer(&before, Some(Task::Probe))
             .is_some_and(|answer| answer.take_over != take_over(location)),
+        // Without a report the agent is older, or cannot compare the settings: asking again would not help.
+        settings_changed: answer
+            .and_then(|answer| answer.settings.as_ref())
+            .is_some_and(|report| report.digest != *settings_digest),
         answer_is_outdated: answer.is_some_and(|answer| answer.observed_generation != generation),
         is_available: judged.is_available(),
         trouble: judged.trouble().map(|(reason, _)| reason),
@@ -117,7 +132,8 @@ pub fn decide_location(observed: &ObservedLocation, now: Timestamp) -> LocationD
     let verdict = unanswered_words(has_agent, unanswered).map_or(judged, LocationHealth::without_answer);
     let unready_since = unready_since(&before.conditions, now);
     let notes = remarks(&location.spec, &status, former_schedules);
-    let shown = verdict.shown(unready_since, now, status.catalog.as_ref(), &notes);
+    let mut shown = verdict.shown(unready_since, now, status.catalog.as_ref(), &notes);
+    shown.extend(holds::condition(location, &status));
     status.observed_generation = Some(generation);
     status.conditions = merge_conditions(&before.conditions, &shown, generation, now);
     status.execution = None;
@@ -125,6 +141,7 @@ pub fn decide_location(observed: &ObservedLocation, now: Timestamp) -> LocationD
     let mut events = tell(&before, &verdict);
     events.extend(listing::imports_event(&before));
     events.extend(listing::orphans_event(&before));
+    events.extend(holds::events(location, &before, &status));
     // The grace of a missing Secret ends without anything happening.
     let grace = verdict.trouble().and_then(|_| end_of_grace(unready_since, now)).map(|end| until(end, now));
     let requeue_after = grace.map_or(look_again, |grace| grace.min(look_again));
@@ -263,6 +280,7 @@ fn copy_facts(status: &mut EtcdBackupLocationStatus, generation: i64) {
         take_over: _,
         catalog,
         directory_id,
+        settings,
     } = answer;
     if !tasks::is_listing(asked.task) {
         status.last_probe_time = Some(asked.time.clone());
@@ -276,6 +294,7 @@ fn copy_facts(status: &mut EtcdBackupLocationStatus, generation: i64) {
     status.clock_skew_seconds = clock_skew_seconds.or(status.clock_skew_seconds);
     status.backups = backups.or(status.backups.take());
     status.owner = owner.or(status.owner.take());
+    status.settings = settings.or(status.settings.take());
     if let Some(directory_id) = directory_id {
         directory_views::note(&mut status.sights, DirectoryView { node_name: asked.node_name.clone(), directory_id });
     }

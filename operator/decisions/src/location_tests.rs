@@ -12,6 +12,8 @@ fn observed(more: Value) -> ObservedLocation {
         newest_completion: None,
         newest_failure: None,
         newest_loss: None,
+        settings_digest: String::new(),
+        needs_listing_from: None,
         former_schedules: BTreeMap::new(),
     }
 }
@@ -29,6 +31,24 @@ fn archives_of_schedules_that_are_no_more_are_told_of() {
         "archives of deleted schedules: 42 (nightly, weekly)",
     );
     assert_shown(&object(&bucket), ExpectedReady::Current("Accepted"), "backup retention --schedule nightly");
+}
+
+#[test]
+fn a_hold_is_shown_until_an_agent_reports_its_end() {
+    let mut bucket = observed(json!({}));
+    step(&mut bucket, 0);
+    let hold = json!({"id": "0123abcd", "schedule": "nightly", "message": "reverted."});
+    agent_says(&mut bucket, 1, Some(json!({"settings": {"digest": "", "holds": [hold]}})));
+    let events = step(&mut bucket, 1).events;
+    assert_eq!(events.iter().map(|event| event.reason).collect::<Vec<_>>(), [EventReason::HeldAfterRestore]);
+    assert!(events[0].note.ends_with("etcd.lifeboat.dev/accept-restored=0123abcd"), "{events:?}");
+    // An agent of an earlier release reports nothing.
+    agent_says(&mut bucket, 2, Some(json!({})));
+    step(&mut bucket, 2);
+    assert!(crate::situation::is_true(&object(&bucket), "HeldAfterRestore"));
+    agent_says(&mut bucket, 3, Some(json!({"settings": {"digest": ""}})));
+    step(&mut bucket, 3);
+    assert_eq!(crate::situation::condition(&object(&bucket), "HeldAfterRestore"), None);
 }
 
 /// Applies the decision as the operator does; the agent's part stays.

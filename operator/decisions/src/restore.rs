@@ -12,6 +12,7 @@ mod findings;
 mod health;
 mod history;
 pub mod kubelets;
+pub mod latest;
 pub mod leases;
 mod lifetime;
 mod masters;

@@ -44,6 +44,7 @@ fn bucket(more: Value) -> EtcdBackupLocation {
         "lastTransitionTime": at(0).to_string()})
     };
     let mut base = json!({"status": {"observedGeneration": 1, "conditionalWrites": true,
+        "catalog": {"passId": "p", "time": at(0).to_string()},
         "conditions": [one("Ready"), one("Available"), one("Writable")]}});
     merge(&mut base, more);
     location(base)
@@ -964,6 +965,38 @@ fn an_archive_of_another_cluster_is_planned_where_somebody_allows_that_cluster()
 fn merged(mut base: Value, more: Value) -> Value {
     merge(&mut base, more);
     base
+}
+
+fn latest_of_bucket() -> RestoreScenario {
+    world(json!({"spec": {"cluster": {"from": {"backupRef": null, "latest": {"locationRef": {"name": "bucket"}}}}}}))
+}
+
+fn listed_at(second: i64) -> Vec<EtcdBackupLocation> {
+    vec![bucket(json!({"status": {"catalog": {"time": at(second).to_string()}}}))]
+}
+
+#[test]
+fn latest_waits_for_a_listing_that_is_newer_than_the_request() {
+    let mut world = RestoreScenario { locations: listed_at(-1), ..latest_of_bucket() };
+    world.step(0);
+    assert_shown(&world.object(), ExpectedReady::Unknown("Pending"), "new listing of location bucket");
+    world.backups.push(good("newer", OTHER_ID, 20, json!({})));
+    world.locations = listed_at(1);
+    world.step(2);
+    assert_eq!(world.status().plan.unwrap().backup.unwrap().backup_id, OTHER_ID);
+}
+
+#[test]
+fn latest_is_chosen_again_after_a_restore() {
+    let mut world = latest_of_bucket();
+    world.step(0);
+    world.members[0] = master("m1", json!({"detectedRestoreTime": at(50).to_string()}));
+    world.step(60);
+    assert_eq!(world.status().plan, None);
+    world.backups.push(good("newer", OTHER_ID, -20, json!({})));
+    world.locations = listed_at(61);
+    world.step(62);
+    assert_eq!(world.status().plan.unwrap().backup.unwrap().backup_id, OTHER_ID);
 }
 
 #[test]

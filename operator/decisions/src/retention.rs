@@ -18,7 +18,7 @@ use lifeboat_crds::schedule::Retention;
 
 pub use objects::{
     ExpiryUpdate, ObservedRetention, PastRestore, ScheduledRun, decide_retention, is_covered, is_deletion_requested,
-    is_from_earlier_schedule, is_remaining, is_void, last_restore, past_restores, scheduled_run,
+    is_from_earlier_schedule, is_remaining, is_void, last_reported_restore, last_restore, past_restores, scheduled_run,
 };
 pub use reasons::{RetentionReason, describe_policy};
 

@@ -4,6 +4,7 @@ use jiff::SignedDuration;
 use lifeboat_crds::{EtcdBackupLocation, EtcdBackupLocationStatus, EtcdMember, Reason};
 use lifeboat_decisions::LARGEST_SKEW;
 use lifeboat_decisions::conditions::human_duration;
+use lifeboat_decisions::restore_hold::hold_advice;
 
 use super::{CheckArea, HealthCheck, ObjectHealth, page, seen, standing};
 use crate::observed::ObservedInstallation;
@@ -19,6 +20,7 @@ pub(super) fn examine(observed: &ObservedInstallation) -> Vec<HealthCheck> {
     let members = observed.members.as_ref().map_or(&[][..], |members| &members.items);
     for location in locations {
         checks.push(health(location, observed));
+        checks.extend(holds(location, &observed.namespace));
         checks.extend(clock(location));
         checks.extend(strangers(location));
         checks.extend(members.iter().filter_map(|member| out_of_reach(location, member)));
@@ -72,6 +74,19 @@ fn cure(reason: Option<Reason>, name: &str, namespace: &str) -> String {
         _ => return format!("kubectl -n {namespace} describe etcdbl {name}"),
     };
     words.to_owned()
+}
+
+/// Settings that a restore reverted, and that wait for a decision.
+fn holds(location: &EtcdBackupLocation, namespace: &str) -> Vec<HealthCheck> {
+    let name = name_of(location);
+    let report = location.status.as_ref().and_then(|status| status.settings.as_ref());
+    let holds = report.into_iter().flat_map(|report| &report.holds);
+    holds
+        .map(|hold| {
+            let finding = format!("location {name}: {}", hold.message);
+            HealthCheck::not_well(CheckArea::Stores, finding, hold_advice(hold, namespace, name))
+        })
+        .collect()
 }
 
 fn clock(location: &EtcdBackupLocation) -> Option<HealthCheck> {

@@ -6,6 +6,7 @@ use lifeboat_storage::StoreError;
 
 use crate::archive::read::ArchiveReadError;
 use crate::location::ownership::OwnershipError;
+use crate::location::settings::SettingsError;
 use crate::location::{LocationError, store_reason};
 use crate::manifest::ManifestError;
 
@@ -79,6 +80,20 @@ pub enum ArchiveTaskError {
     /// The decision is of an API server that was rewound since.
     #[error("the deletion was decided before this cluster was restored; it was left alone")]
     BeforeRestore,
+    /// A restore reverted the schedule whose retention decided this.
+    #[error(
+        "a restore reverted schedule {0}, so its retention is paused: `kubectl lifeboat status` shows how to resume it"
+    )]
+    RetentionReverted(String),
+    /// The annotation that asks for this came back with a restore.
+    #[error(
+        "the annotation {0} was set before the cluster was restored, and is ignored. Remove it; if you still want \
+         this, set it again"
+    )]
+    AnnotationReverted(&'static str),
+    /// It is unknown whether a restore reverted the schedule.
+    #[error(transparent)]
+    Settings(#[from] SettingsError),
     /// The object names no archive.
     #[error("status.backupId: {0}")]
     NoBackupId(String),
@@ -112,6 +127,8 @@ impl ArchiveTaskError {
             Self::Read(error) => read_reason(error),
             Self::NotAsked => Reason::Cancelled,
             Self::BeforeRestore | Self::Interrupted => Reason::Interrupted,
+            Self::RetentionReverted(_) | Self::AnnotationReverted(_) => Reason::RevertedByRestore,
+            Self::Settings(error) => error.reason(),
             Self::NoBackupId(_) => Reason::NotSupported,
             Self::Late(_) => Reason::DeadlineExceeded,
         }
@@ -130,6 +147,7 @@ impl ArchiveTaskError {
             | Self::Ownership(OwnershipError::Store(StoreError::Cancelled { .. }))
             | Self::Manifest(ManifestError::Store(StoreError::Cancelled { .. }))
             | Self::Read(ArchiveReadError::Store(StoreError::Cancelled { .. })) => true,
+            Self::Settings(error) => error.is_interruption(),
             Self::Location(_)
             | Self::ReadOnly(_)
             | Self::Store(_)
@@ -143,6 +161,8 @@ impl ArchiveTaskError {
             | Self::Read(_)
             | Self::NotAsked
             | Self::BeforeRestore
+            | Self::RetentionReverted(_)
+            | Self::AnnotationReverted(_)
             | Self::NoBackupId(_)
             | Self::Late(_) => false,
         }

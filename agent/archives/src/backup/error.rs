@@ -12,6 +12,7 @@ use crate::archive::read::ArchiveReadError;
 use crate::archive::spool::SpoolError;
 use crate::archive::transfer::TransferError;
 use crate::location::ownership::OwnershipError;
+use crate::location::settings::SettingsError;
 use crate::location::{LocationError, store_reason};
 use crate::manifest::ManifestError;
 
@@ -30,6 +31,12 @@ pub enum BackupError {
     /// The archive is to be encrypted, and the location does not say to whom.
     #[error(transparent)]
     Encryption(#[from] RecipientError),
+    /// A restore reverted the encryption, and there are no earlier recipients that can be used.
+    #[error("{0} Re-apply the earlier settings, or accept the restored ones: `kubectl lifeboat status` shows how")]
+    EncryptionReverted(String),
+    /// It is unknown whether a restore reverted the encryption.
+    #[error("{0}")]
+    Settings(#[source] SettingsError),
     /// This host's files lead to no etcd.
     #[error("this master's etcd cannot be reached: {0}")]
     NoMember(String),
@@ -136,6 +143,8 @@ impl BackupError {
                 | OwnershipError::OwnedByAnother(_)),
             ) => error.reason(),
             Self::Encryption(_) => Reason::EncryptionKeyMissing,
+            Self::EncryptionReverted(_) => Reason::RevertedByRestore,
+            Self::Settings(error) => error.reason(),
             Self::NoMember(_) | Self::Disused(_) => Reason::NoHealthyMember,
             Self::Etcd(error) => etcd_reason(error),
             Self::Transfer(error) => transfer_reason(error),
@@ -170,6 +179,7 @@ impl BackupError {
             Self::ReadOnly(_)
             | Self::Disused(_)
             | Self::Encryption(_)
+            | Self::EncryptionReverted(_)
             | Self::Ownership(OwnershipError::OwnedByAnother(_)) => true,
             Self::Etcd(error) | Self::Transfer(TransferError::Etcd(error)) => error.is_denied(),
             _ => false,
@@ -188,6 +198,8 @@ impl BackupError {
             | Self::ReadOnly(_)
             | Self::Ownership(_)
             | Self::Encryption(_)
+            | Self::EncryptionReverted(_)
+            | Self::Settings(_)
             | Self::NoMember(_)
             | Self::Disused(_)
             | Self::Etcd(_)
@@ -204,6 +216,17 @@ impl BackupError {
             | Self::StreamDiffers { .. }
             | Self::Late
             | Self::Died(_) => false,
+        }
+    }
+}
+
+impl From<SettingsError> for BackupError {
+    fn from(error: SettingsError) -> Self {
+        match error {
+            SettingsError::Location(error) => Self::Location(error),
+            SettingsError::Ownership(error) => Self::Ownership(error),
+            SettingsError::Store(error) => Self::Store(error),
+            SettingsError::Damaged { .. } => Self::Settings(error),
         }
     }
 }

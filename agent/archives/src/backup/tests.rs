@@ -59,6 +59,7 @@ impl BackupFixture {
             .unwrap(),
             highest_revision_seen: None,
             rehearsal: None,
+            last_restore: None,
         };
         let store = FaultyStore::new(MemoryStore::new());
         let (progress, cancel) = (Arc::default(), CancellationToken::new());

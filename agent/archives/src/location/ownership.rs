@@ -159,8 +159,13 @@ pub struct OwnershipChecker<'o> {
 impl OwnershipChecker<'_> {
     /// Whether this host may write and delete below its cluster's prefix: one small read. To be asked before any write.
     pub async fn check(&self) -> Result<(), OwnershipError> {
+        self.check_record().await.map(drop)
+    }
+
+    /// The same, and returns the record.
+    pub async fn check_record(&self) -> Result<OwnerRecord, OwnershipError> {
         match self.fetch().await? {
-            Some(record) if is_among(&record.owner, self.cluster, self.me) => Ok(()),
+            Some(record) if is_among(&record.owner, self.cluster, self.me) => Ok(record),
             Some(record) => Err(self.refused(record, None)?),
             None => Err(OwnershipError::Unclaimed { uri: self.uri()? }),
         }

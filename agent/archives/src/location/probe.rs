@@ -121,6 +121,26 @@ impl LocationProber {
     }
 }
 
+/// Checks that the keys of a store allow what a restore needs: listing, and writing unless the location is ReadOnly.
+pub async fn probe_access(
+    store: &dyn ObjectStore,
+    access_mode: AccessMode,
+    cluster_uid: &str,
+) -> Result<(), StoreError> {
+    store.list(&ListRequest::under(layout::backups_prefix(cluster_uid))).await?;
+    if access_mode == AccessMode::ReadOnly {
+        return Ok(());
+    }
+    // Not the object of this node's regular probe, which may be running. This one is never read, so nodes can share it.
+    let key = ObjectKey::parse(format!("{}-keys", layout::PROBE))?;
+    match store.put(&key, Bytes::from_static(b"probe"), PutMode::Overwrite).await {
+        Ok(_) => store.delete(&key).await,
+        // The keys were accepted.
+        Err(StoreError::Full { .. }) => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
 /// Writes, reads back, and finds out whether objects are created only where none is; with more pains if `is_thorough`.
 async fn try_writing(store: &dyn ObjectStore, host: &HostId, is_thorough: bool) -> Result<bool, StoreError> {
     store.check_lock().await?;

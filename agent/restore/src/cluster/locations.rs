@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use lifeboat_archives::archives::file::PortableFile;
 use lifeboat_master::host::crashsafe::{self, FileWriteError};
@@ -23,6 +24,22 @@ pub fn cached_locations(state_dir: &Path) -> Vec<PathBuf> {
     files.retain(|file| file.exists());
     files.sort();
     files
+}
+
+/// Whether other files are kept for a location than these.
+pub fn differs_from_cached(state_dir: &Path, name: &str, files: &[PortableFile]) -> bool {
+    let place = state_dir.join(LOCATIONS).join(name);
+    let is_same =
+        |(file, text): &PortableFile| std::fs::read(place.join(file)).is_ok_and(|kept| kept == text.as_bytes());
+    place.join(FILE).exists() && !files.iter().all(is_same)
+}
+
+/// Names of the locations that have been kept unchanged since `time`.
+pub fn cached_before(state_dir: &Path, time: SystemTime) -> Vec<String> {
+    let is_older =
+        |file: &PathBuf| file.metadata().and_then(|meta| meta.modified()).is_ok_and(|written| written <= time);
+    let name = |file: PathBuf| Some(file.parent()?.file_name()?.to_str()?.to_owned());
+    cached_locations(state_dir).into_iter().filter(is_older).filter_map(name).collect()
 }
 
 /// Replaces what is kept by what there is. One whose keys cannot be read now stays as it was.

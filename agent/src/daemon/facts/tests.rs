@@ -61,6 +61,7 @@ fn facts(
         highest_revision_seen: Some(99),
         comparison: None,
         last_restore: None,
+        detected_restore: None,
         held: None,
         restore_disabled: None,
         opening_port: None,

@@ -3,6 +3,8 @@
 //! Work waits here, and the object that the watch brought is of when the wait began: what is asked for is looked at in
 //! the object as it is in the moment of acting, and an assignment alone deletes nothing.
 
+mod reverted;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,20 +17,19 @@ use lifeboat_archives::archive_tasks::{
 };
 use lifeboat_archives::backup::BackupRunner;
 use lifeboat_archives::keyring::Keyring;
-use lifeboat_archives::location::LocationOpener;
 use lifeboat_archives::location::mark::check_directory;
 use lifeboat_archives::location::ownership::OwnershipChecker;
+use lifeboat_archives::location::{LocationError, LocationOpener};
 use lifeboat_crds::backup::{BackupResult, DeletionFacts, ExpiryDecision, PinFacts};
 use lifeboat_crds::location::AccessMode;
 use lifeboat_crds::{BackupId, EtcdBackup, Manifest, NodeName, Time, label};
-use lifeboat_decisions::retention::{is_deletion_requested, is_remaining, is_void, last_restore};
-use lifeboat_master::host::files::{HostOptions, read_host};
+use lifeboat_decisions::retention::{is_deletion_requested, is_remaining, is_void};
 use lifeboat_master::host::identity::HostId;
 use lifeboat_storage::ObjectStore;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio_util::sync::CancellationToken;
 
-use crate::daemon::member::restore_history_of;
+use crate::daemon::restore_detector::RestoreDetector;
 use crate::daemon::worker::{AssignedWork, now};
 
 /// Pins and deletions at once; further ones wait.
@@ -53,8 +54,7 @@ pub enum ArchiveTask {
 /// Carries errands out.
 pub struct ArchiveTaskRunner {
     opener: LocationOpener,
-    /// Tells of restores.
-    host: HostOptions,
+    restores: Arc<RestoreDetector>,
     node: NodeName,
     cluster_uid: String,
     host_id: HostId,
@@ -66,10 +66,10 @@ pub struct ArchiveTaskRunner {
 
 impl ArchiveTaskRunner {
     /// Nothing is carried yet. Archives are read in turn with those that this runner reads back.
-    pub fn beside(backups: &BackupRunner, opener: LocationOpener) -> Self {
+    pub fn beside(backups: &BackupRunner, opener: LocationOpener, restores: Arc<RestoreDetector>) -> Self {
         Self {
             opener,
-            host: backups.host.clone(),
+            restores,
             node: backups.node.clone(),
             cluster_uid: backups.cluster_uid.clone(),
             host_id: backups.host_id.clone(),
@@ -163,6 +163,12 @@ impl ArchiveTaskRunner {
                 PinFacts { reason: Some(pin.reason), time: Time(pin.time) }
             }
             None => {
+                // The empty annotation of an earlier unpin comes back with a restore, and must not remove a later pin.
+                if let Some(set) = Box::pin(self.set_before_restore(backup, label::PIN, &place)).await?
+                    && place.pin().await?.is_some_and(|pin| pin.time > set)
+                {
+                    return Err(ArchiveTaskError::AnnotationReverted(label::PIN));
+                }
                 remove_pin(&place).await?;
                 PinFacts { reason: None, time: now() }
             }
@@ -187,6 +193,7 @@ impl ArchiveTaskRunner {
         for name in &remaining {
             self.see(name, (&backup.spec.location_ref.name, &place), cancel).await?;
         }
+        Box::pin(self.check_not_reverted(&self.fetch_current(order).await?, &place)).await?;
         // Nothing waits between this and the deletion.
         let (deletion, still_remaining) = decide().await?;
         if still_remaining != remaining {
@@ -235,14 +242,9 @@ impl ArchiveTaskRunner {
         found.filter(|backup| is_current(backup, order)).ok_or(ArchiveTaskError::Interrupted)
     }
 
-    /// When this cluster was last restored: by this host's own file, and by what the other masters tell.
-    async fn last_restore(&self) -> Result<Option<Timestamp>, ArchiveTaskError> {
-        let options = self.host.clone();
-        let read = tokio::task::spawn_blocking(move || restore_history_of(&options, &read_host(&options)).last_ended);
-        let own = read.await.map_err(|_panicked| ArchiveTaskError::Interrupted)?;
-        let members = self.opener.fetch_members().await?;
-        let told = members.iter().filter_map(|member| member.status.as_ref()?.facts.last_restore.as_ref());
-        Ok(last_restore(told.chain(&own)))
+    /// When this cluster was last restored.
+    pub async fn last_restore(&self) -> Result<Option<Timestamp>, LocationError> {
+        self.restores.last_restore(&self.opener).await
     }
 
     async fn place(
@@ -347,7 +349,7 @@ mod tests {
     use kube::Client;
     use kube::client::Body;
     use lifeboat_crds::Reason;
-    use lifeboat_master::host::files::HostRoot;
+    use lifeboat_master::host::files::{HostOptions, HostRoot};
     use serde_json::{Value, json};
 
     use super::*;
@@ -440,7 +442,7 @@ mod tests {
                     let (_, kind) = request.uri().path().split_once("/namespaces/lifeboat/").unwrap();
                     let answer = match kind {
                         "etcdbackuplocations/bucket" => Some(location.clone()),
-                        "etcdmembers" => Some(members.clone()),
+                        "etcdmembers" | "etcdbackupschedules" => Some(members.clone()),
                         "etcdbackups/b" => found.clone(),
                         "etcdbackups/stays" => Some(remaining()),
                         "secrets/lifeboat-installation" => None,
@@ -478,7 +480,10 @@ mod tests {
             let runner = ArchiveTaskRunner {
                 opener: LocationOpener::new(client.clone(), "lifeboat", directories),
                 // A host without anything that looks like etcd.
-                host: HostOptions { root: HostRoot::new(shelf.path().join("host")), ..HostOptions::default() },
+                restores: RestoreDetector::load(
+                    HostOptions { root: HostRoot::new(shelf.path().join("host")), ..HostOptions::default() },
+                    shelf.path(),
+                ),
                 node: "m1".into(),
                 cluster_uid: "uid".into(),
                 host_id: me,

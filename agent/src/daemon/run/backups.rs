@@ -20,6 +20,7 @@ use super::rehearsals::KeptSnapshot;
 use crate::daemon::assigned::AssignedObject;
 use crate::daemon::metrics::AgentMetrics;
 use crate::daemon::readiness::ReadinessNeed;
+use crate::daemon::restore_detector::RestoreDetector;
 use crate::daemon::watch::{AssignableResource, AssignmentWorker};
 use crate::daemon::worker::{AssignedWork, carry_out};
 
@@ -53,9 +54,10 @@ impl BackupWorker {
         runner: BackupRunner,
         opener: LocationOpener,
         highest: Arc<HighestRevision>,
+        restores: Arc<RestoreDetector>,
         metrics: Arc<AgentMetrics>,
     ) -> Self {
-        Self { reporter, errands: ArchiveTaskRunner::beside(&runner, opener), runner, highest, metrics }
+        Self { reporter, errands: ArchiveTaskRunner::beside(&runner, opener, restores), runner, highest, metrics }
     }
 
     /// One attempt. A snapshot that it leaves for a rehearsal goes when it fails, or when no rehearsal comes.
@@ -65,6 +67,7 @@ impl BackupWorker {
         progress: &Arc<TaskProgress>,
         cancel: &CancellationToken,
     ) -> Result<ArchiveFacts, BackupError> {
+        let order = &BackupAttempt { last_restore: Box::pin(self.errands.last_restore()).await?, ..order.clone() };
         let kept = order.keeps_snapshot().then(|| KeptSnapshot(self.runner.kept_snapshot(&order.backup_id)));
         let facts = self.runner.run(order, progress, cancel).await?;
         if let Some(kept) = kept {
@@ -168,6 +171,7 @@ fn backup_order(backup: &EtcdBackup, order: &AssignedWork, highest: Option<i64>)
         },
         highest_revision_seen: highest,
         rehearsal: RehearsalPreparation::of(backup),
+        last_restore: None,
     })
 }
 

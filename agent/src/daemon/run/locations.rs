@@ -11,8 +11,10 @@ use lifeboat_crds::location::LocationResult;
 use lifeboat_crds::{EtcdBackupLocation, Reason, Task, TaskError};
 use tokio_util::sync::CancellationToken;
 
+use super::location_settings::report_settings;
 use crate::daemon::assigned::AssignedObject;
 use crate::daemon::readiness::ReadinessNeed;
+use crate::daemon::restore_detector::RestoreDetector;
 use crate::daemon::watch::{AssignableResource, AssignmentWorker};
 use crate::daemon::worker::{AssignedWork, carry_out, now};
 
@@ -30,12 +32,18 @@ pub struct LocationWorker {
     reporter: StatusReporter,
     prober: LocationProber,
     cataloger: LocationLister,
+    restores: Arc<RestoreDetector>,
 }
 
 impl LocationWorker {
     /// Nothing is carried yet.
-    pub fn new(reporter: StatusReporter, prober: LocationProber, cataloger: LocationLister) -> Self {
-        Self { reporter, prober, cataloger }
+    pub fn new(
+        reporter: StatusReporter,
+        prober: LocationProber,
+        cataloger: LocationLister,
+        restores: Arc<RestoreDetector>,
+    ) -> Self {
+        Self { reporter, prober, cataloger, restores }
     }
 
     async fn work(
@@ -101,7 +109,11 @@ impl AssignmentWorker<EtcdBackupLocation> for LocationWorker {
         let progress = Arc::new(TaskProgress::default());
         progress.enter(TaskStage::Preparing);
         tracing::debug!(location = location.name_any(), task = ?order.assignment.task, "asked");
-        let work = self.work(&location, &order, &cancel);
+        let work = async {
+            let result = self.work(&location, &order, &cancel).await?;
+            let report = report_settings(&self.cataloger, &self.restores, &location, result, &cancel);
+            unless_cancelled(&cancel, Box::pin(report)).await
+        };
         carry_out::<EtcdBackupLocation, _>(&self.reporter, &order, &progress, &cancel, work).await;
     }
 }

@@ -20,6 +20,7 @@ use crate::daemon::opening::BackupOpener;
 use crate::daemon::own_opening::connect_opened;
 use crate::daemon::readiness::ReadinessNeed;
 use crate::daemon::rehearsal::prove_opened;
+use crate::daemon::restore_detector::RestoreDetector;
 use crate::daemon::watch::{AssignableResource, AssignmentWorker};
 use crate::daemon::worker::{AssignedWork, carry_out};
 
@@ -50,6 +51,7 @@ pub struct RehearsalWorker {
     pub reporter: StatusReporter,
     pub backups: Arc<BackupOpener>,
     pub runner: BackupRunner,
+    pub restores: Arc<RestoreDetector>,
 }
 
 impl RehearsalWorker {
@@ -75,9 +77,9 @@ impl RehearsalWorker {
     }
 
     async fn rehearse(&self, name: &str, seconds: u64, cancel: &CancellationToken) -> Result<String, String> {
-        let Self { reporter: _, backups, runner } = self;
+        let Self { reporter: _, backups, runner, restores } = self;
         let backup = backups.fetch_backup(name).await?;
-        let archives = ArchiveTaskRunner::beside(runner, backups.opener.clone());
+        let archives = ArchiveTaskRunner::beside(runner, backups.opener.clone(), Arc::clone(restores));
         let manifest = archives.fetch_manifest(&backup, cancel).await.map_err(|error| error.to_string())?;
         let (snapshot, is_encrypted) = (&manifest.snapshot, !manifest.archive.recipients.is_empty());
         let kept = KeptSnapshot(runner.kept_snapshot(&manifest.backup_id));

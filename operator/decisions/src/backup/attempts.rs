@@ -82,6 +82,7 @@ pub(crate) const fn is_permanent(reason: Reason) -> bool {
         | Reason::NeverFires
         | Reason::LimitsTooLow
         | Reason::Interrupted
+        | Reason::RevertedByRestore
         | Reason::Cancelled
         | Reason::Superseded
         | Reason::RetentionHeld

@@ -10,7 +10,7 @@ use lifeboat_crds::{EtcdBackupLocationStatus, TaskError, Time};
 use super::current_answer;
 use crate::TrackedAgent;
 use crate::event::EventDraft;
-use crate::retention::last_restore;
+use crate::retention::last_reported_restore;
 
 /// Most schedules that a message names.
 const NAMED_SCHEDULES: usize = 5;
@@ -56,8 +56,7 @@ pub(super) fn forget_outdated(
     now: Timestamp,
 ) {
     let Some(pass) = &mut status.catalog else { return };
-    let facts = members.iter().filter_map(|seen| Some(&seen.member.status.as_ref()?.facts));
-    let restored = last_restore(facts.filter_map(|facts| facts.last_restore.as_ref()));
+    let restored = last_reported_restore(members.iter().map(|seen| &seen.member));
     let newest = [restored, newest_loss].into_iter().flatten().filter(|time| *time <= now).max();
     let is_older = |listed: &Time| newest.is_some_and(|newest| listed.0 <= newest);
     if pass.full_pass_time.as_ref().is_some_and(is_older) {
@@ -66,6 +65,13 @@ pub(super) fn forget_outdated(
     // Without a time the next one follows at once: the newest archives have no record now, and people look for them.
     if pass.time.as_ref().is_some_and(is_older) {
         pass.time = None;
+    }
+}
+
+/// Makes the next listing due now, if the last one is older than `needed`.
+pub(super) fn request_listing(status: &mut EtcdBackupLocationStatus, needed: Option<Timestamp>) {
+    if let Some(pass) = &mut status.catalog {
+        pass.time.take_if(|listed| Some(listed.0) < needed);
     }
 }
 

@@ -18,6 +18,8 @@ pub(super) const PERIOD: Duration = Duration::from_secs(300);
 const QUICK: SignedDuration = SignedDuration::from_secs(15);
 /// Longest time between those; also the shortest between listings where nothing is left over from the last.
 const SLOW: SignedDuration = SignedDuration::from_secs(60);
+/// Shortest time between probes while schedules change. A change survives a restore only once an agent has recorded it.
+const AFTER_CHANGE: SignedDuration = SignedDuration::from_secs(2);
 /// Between listings.
 const LISTING_PERIOD: SignedDuration = SignedDuration::from_secs(600);
 /// A probe that has not been answered for so long is given to another agent.
@@ -37,6 +39,8 @@ pub(super) struct LocationTaskInput<'a> {
     pub(super) answer_is_outdated: bool,
     /// Whether the annotation that claims the prefix is another than the last probe saw.
     pub(super) take_over_changed: bool,
+    /// Whether a schedule, or the annotation that ends a hold, has changed since the last answer.
+    pub(super) settings_changed: bool,
     /// Whether the location can be listed.
     pub(super) is_available: bool,
     /// What keeps it from being Ready.
@@ -161,6 +165,7 @@ fn next_probe(asked: &Assignment, answer: &LocationResult, tasks: &LocationTaskI
     }
     let is_in_doubt = newest_failure.is_some_and(|failed| failed > probed && failed <= *now);
     let period = match trouble {
+        _ if tasks.settings_changed => AFTER_CHANGE,
         // Runs meet trouble long before the next probe would.
         None if is_in_doubt => QUICK,
         // A new master may not write before an owner's probe has added it.

@@ -224,6 +224,7 @@ fn outcome(reason: Reason, message: &str, since: Timestamp, now: Timestamp) -> R
         | Reason::LimitsTooLow
         | Reason::DeadlineExceeded
         | Reason::Interrupted
+        | Reason::RevertedByRestore
         | Reason::Pending
         | Reason::Running
         | Reason::Retrying

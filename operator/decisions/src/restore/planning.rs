@@ -12,12 +12,14 @@ use lifeboat_crds::finding::kind_of;
 use lifeboat_crds::restore::{ClusterRestore, PlannedBackup, RestorePlan, RestoreResult};
 use lifeboat_crds::{Assignment, ConditionStatus, ConditionType, NodeName, Reason, Task, TaskError, label};
 
+use super::latest::LatestRequest;
 use super::member::member_advice;
 use super::source::{RestoreSourceLookup, resolve_source};
 use super::{ConditionsUpdate, RestoreEvaluation, RestoreTarget};
 use crate::backup::is_permanent;
 use crate::conditions::{ConditionDraft, ReadyState, condition_since, end_of_grace, human_duration, unready_since};
 use crate::event::EventDraft;
+use crate::retention::last_reported_restore;
 use crate::{SILENCE, until};
 
 /// Until something that makes no event, as silence, is looked for again.
@@ -41,7 +43,14 @@ impl RestoreEvaluation<'_> {
         let planned = self.status.plan.as_ref().and_then(|plan| plan.backup.as_ref());
         let annotations = self.observed.restore.metadata.annotations.as_ref();
         let other_cluster = annotations.and_then(|all| all.get(label::ALLOW_OTHER_CLUSTER)).map(String::as_str);
-        let source = resolve_source(request, other_cluster, &self.observed.backups, &self.observed.locations, planned);
+        let last_restore = last_reported_restore(self.observed.members.iter().map(|seen| &seen.member));
+        let latest = LatestRequest::of(&self.observed.restore, &self.observed.backups, last_restore, self.now);
+        // A choice from before the last restore is made again.
+        let planned = planned.filter(|_| latest.is_none());
+        let source = match latest.and_then(|latest| latest.awaited(&self.observed.locations, self.now)) {
+            Some(message) => RestoreSourceLookup::Unfinished(message),
+            None => resolve_source(request, other_cluster, &self.observed.backups, &self.observed.locations, planned),
+        };
         match self.unlisted_safety_backup(request).map_or(source, RestoreSourceLookup::Found) {
             RestoreSourceLookup::Found(backup) => self.plan_with(request, &backup),
             RestoreSourceLookup::Unfinished(words) => {

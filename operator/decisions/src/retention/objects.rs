@@ -12,8 +12,8 @@ use lifeboat_crds::location::AccessMode;
 use lifeboat_crds::manifest::ManifestObject;
 use lifeboat_crds::member::LastRestore;
 use lifeboat_crds::{
-    ConditionStatus, ConditionType, EtcdBackup, EtcdBackupLocation, EtcdBackupSchedule, EtcdBackupStatus, Reason, Task,
-    label, whole_seconds,
+    ConditionStatus, ConditionType, EtcdBackup, EtcdBackupLocation, EtcdBackupSchedule, EtcdBackupStatus, EtcdMember,
+    Reason, Task, label, whole_seconds,
 };
 
 use super::{
@@ -81,6 +81,16 @@ pub fn last_restore<'m>(restores: impl IntoIterator<Item = &'m LastRestore>) -> 
     restores.into_iter().map(|restore| restore.time.as_ref().map_or(Timestamp::MAX, |time| time.0)).max()
 }
 
+/// The same, including restores that agents detected but Lifeboat did not make.
+pub fn last_reported_restore<'m>(members: impl IntoIterator<Item = &'m EtcdMember>) -> Option<Timestamp> {
+    let facts = members.into_iter().filter_map(|member| Some(&member.status.as_ref()?.facts));
+    facts
+        .filter_map(|facts| {
+            last_restore(&facts.last_restore).max(facts.detected_restore_time.as_ref().map(|time| time.0))
+        })
+        .max()
+}
+
 /// Whether a decision rests on a listing of before the cluster was last restored, or of unknown time: what it let go
 /// may be what is needed now. With an equal time, in doubt, it is void.
 pub fn is_void(expiry: &ArchiveExpiry, last_restore: Option<Timestamp>) -> bool {
@@ -107,7 +117,11 @@ pub fn decide_retention(observed: &ObservedRetention<'_>, now: Timestamp) -> Vec
     let judged: Vec<&EtcdBackup> = backups.iter().copied().filter(is_judged).collect();
     let standings: BTreeMap<&str, LocationRetentionState> = locations
         .iter()
-        .map(|(name, location)| (name.as_str(), LocationRetentionState::of(name, location, *last_restore, now)))
+        .map(|(name, location)| {
+            let state = LocationRetentionState::of(name, location, *last_restore, now);
+            let hold = hold_after_restore(schedule, name, location).or(state.hold);
+            (name.as_str(), LocationRetentionState { hold, ..state })
+        })
         .collect();
     let unseen = LocationRetentionState::of("of its name", &LocationView::Missing, None, now);
     let retention_state_of =
@@ -310,6 +324,14 @@ fn worth_of(backup: &EtcdBackup) -> ArchiveHealth {
         Some(level) => ArchiveHealth::NotCounted(format!("verified at level {} only", level.as_str())),
         None => ArchiveHealth::NotCounted("not verified".to_owned()),
     }
+}
+
+/// Why a schedule may delete nothing in a location, if a restore has reverted it.
+fn hold_after_restore(schedule: &EtcdBackupSchedule, name: &str, location: &LocationView) -> Option<String> {
+    let LocationView::Seen(location) = location else { return None };
+    let holds = &location.status.as_ref()?.settings.as_ref()?.holds;
+    let is_held = holds.iter().any(|hold| hold.schedule == schedule.metadata.name);
+    is_held.then(|| format!("location {name} has the condition HeldAfterRestore: a restore reverted this schedule"))
 }
 
 /// Why nothing may be deleted in a location. The words do not change while the reason does not.

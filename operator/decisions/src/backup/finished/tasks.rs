@@ -73,7 +73,7 @@ pub(super) const fn pause_after(error: Option<Reason>) -> SignedDuration {
     match error {
         None => CHANGED_PAUSE,
         Some(Reason::RetentionHeld) => DAY,
-        Some(Reason::Cancelled | Reason::Interrupted) => VOID_PAUSE,
+        Some(Reason::Cancelled | Reason::Interrupted | Reason::RevertedByRestore) => VOID_PAUSE,
         Some(reason) if super::super::attempts::is_permanent(reason) => PERMANENT_PAUSE,
         Some(_) => TRANSIENT_PAUSE,
     }
