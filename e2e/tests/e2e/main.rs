@@ -34,6 +34,7 @@ mod masters_reinitialize;
 mod masters_restore;
 mod ownership;
 mod recover_namespace;
+mod released_archives;
 mod restore_by_object;
 mod restore_keeps_safety;
 mod restore_matrix;
