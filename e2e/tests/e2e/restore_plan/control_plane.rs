@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 use lifeboat_e2e::restores::HostRestores;
+use lifeboat_e2e::wording::assert_wording;
 
 use super::{findings, is_quiet, shell, start_node};
 
@@ -25,7 +26,7 @@ async fn a_backup_from_before_an_upgrade_names_both_versions() -> Result<()> {
 
     let plan = before.start(node, &["-o", "json"]).await?.done()?.json()?;
     let warning = findings(&plan["warnings"], "KubernetesVersionDiffers").join("\n");
-    insta::assert_snapshot!("version", warning.replace(&older, "OLD").replace(&version, "NEW"));
+    assert_wording("plan_version", &warning.replace(&older, "OLD").replace(&version, "NEW"));
     let plan = after.start(node, &["-o", "json"]).await?.done()?.json()?;
     ensure!(is_quiet(&plan), "{plan:#}");
     nodes.bed.shutdown().await
@@ -47,7 +48,7 @@ async fn replaced_authorities_and_service_account_keys_are_named() -> Result<()>
     shell(node, replace).await?.done()?;
     let plan = restores.start(node, &["-o", "json"]).await?.done()?.json()?;
     let warnings = ["CertificatesDiffer", "KeysDiffer"].map(|kind| findings(&plan["warnings"], kind));
-    insta::assert_snapshot!("certificates", warnings.concat().join("\n\n"));
+    assert_wording("plan_certificates", &warnings.concat().join("\n\n"));
     nodes.bed.shutdown().await
 }
 
@@ -66,7 +67,7 @@ async fn the_printed_command_lets_a_newer_kubelet_client_certificate_reach_kubel
     shell(node, issue).await?.done()?;
     let plan = before.start(node, &["-o", "json"]).await?.done()?.json()?;
     let warning = findings(&plan["warnings"], "MissingPermissions").join("\n");
-    insta::assert_snapshot!("permissions", warning);
+    assert_wording("plan_permissions", &warning);
 
     let can_proxy = "kubectl auth can-i get nodes --subresource=proxy --as kube-apiserver-kubelet-client";
     shell(node, can_proxy).await?.ended(1, &["no"])?;

@@ -6,6 +6,7 @@ use lifeboat_e2e::etcd::connect;
 use lifeboat_e2e::plugin_user::{PluginUser, register_agents};
 use lifeboat_e2e::restores::HostRestores;
 use lifeboat_e2e::stock_tools::run;
+use lifeboat_e2e::wording::assert_wording;
 use serde_json::{Value, json};
 
 use super::{
@@ -84,7 +85,7 @@ async fn restore_start_is_blocked_by_every_configuration_that_cannot_read_the_ba
     let manifest = std::fs::read_to_string(node.path(API_SERVER_MANIFEST))?;
     std::fs::write(node.path(API_SERVER_MANIFEST), manifest.replace(&format!("    - {ENCRYPTION_FLAG}\n"), ""))?;
     messages.push(findings(&plan(4, &[]).await?["blockers"], "UnreadableData").join("\n"));
-    insta::assert_snapshot!("unreadable", messages.join("\n\n"));
+    assert_wording("plan_unreadable", &messages.join("\n\n"));
     ensure!(!node.path("/var/lib/lifeboat/planned.db").exists(), "the copy of the snapshot is left");
     nodes.bed.shutdown().await
 }
@@ -101,7 +102,7 @@ async fn a_kms_is_reported_as_not_checked() -> Result<()> {
     let kms = json!({"kms": {"apiVersion": "v2", "name": "vault", "endpoint": "unix:///run/vault.sock"}});
     write_providers(node, &[kms, identity()])?;
     let plan = restores.start(node, &["-o", "json"]).await?.done()?.json()?;
-    insta::assert_snapshot!("kms", findings(&plan["warnings"], "EncryptionNotChecked").join("\n"));
+    assert_wording("plan_kms", &findings(&plan["warnings"], "EncryptionNotChecked").join("\n"));
     nodes.bed.shutdown().await
 }
 

@@ -10,6 +10,7 @@ use lifeboat_e2e::plugin_user::{PluginUser, register_agents};
 use lifeboat_e2e::requests::{approve, restore};
 use lifeboat_e2e::stock_tools::run;
 use lifeboat_e2e::wait::eventually;
+use lifeboat_e2e::wording::assert_wording;
 use serde_json::{Value, json};
 
 use super::{LIMIT, back_up, create_bucket, encrypt_at_rest, findings, shell, start_cluster};
@@ -78,7 +79,7 @@ async fn both_plans_list_every_reverted_setting_and_no_key() -> Result<()> {
     let admin = PluginUser::new(&cluster, cluster.bed.kubeconfig())?;
     let screen = admin.lifeboat("restore plan back --from-backup old", 0, &[]).await?.out;
     let listed = screen.split("\n\n").find(|part| part.starts_with("Lifeboat settings")).context("no settings")?;
-    insta::assert_snapshot!("settings", listed.replace(&old, "age1old").replace(&new, "age1new"));
+    assert_wording("plan_settings", &listed.replace(&old, "age1old").replace(&new, "age1new"));
     let object = cluster.get("etcdr", "back").await?.context("no restore")?;
     let plan = &object["status"]["plan"];
     let warnings = findings(&plan["warnings"], "SettingsReverted");
