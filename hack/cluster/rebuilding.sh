@@ -104,10 +104,10 @@ shows_no_key() {
     fail "others than root read a key"
 }
 
-# The program of the last release, and the location as it reads it.
+# The binary of release 0.1.0, which knows nothing of control-plane files, and the location as it reads it.
 build_release() {
   "$root/hack/released.sh"
-  cp "$root/target/released/bin/lifeboat" "$kit/released"
+  cp "$root/target/released/49af19c/bin/lifeboat" "$kit/released"
   cp "$store/ca.crt" "$kit/ca.pem"
   printf 'AWS_ACCESS_KEY_ID=cluster\nAWS_SECRET_ACCESS_KEY=cluster-tier\n' > "$kit/keys"
   k get etcdbl/store --output json |
