@@ -513,7 +513,7 @@ spec:
                 description: Whether the store was proven to refuse creating an object that exists already.
                 type: boolean
               conditions:
-                description: Ready, Available, Writable.
+                description: Ready, Available, Writable, HeldAfterRestore.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -781,6 +781,39 @@ spec:
                         description: 'Kind of store: `S3`, `Azure`, `GCS` or `Directory`.'
                         maxLength: 64
                         type: string
+                      settings:
+                        description: Whether a restore reverted retention or encryption; absent if the agent could not check that.
+                        properties:
+                          digest:
+                            description: Identifies the versions of the objects that were compared.
+                            maxLength: 64
+                            type: string
+                          holds:
+                            description: Settings that a restore reverted, and that Lifeboat does not follow until you accept or change them.
+                            items:
+                              description: A setting that a restore reverted, and that Lifeboat does not follow.
+                              properties:
+                                id:
+                                  description: To accept the restored setting, set the annotation etcd.lifeboat.dev/accept-restored to this value.
+                                  maxLength: 64
+                                  type: string
+                                message:
+                                  description: What was reverted, and what Lifeboat does instead.
+                                  maxLength: 4096
+                                  type: string
+                                schedule:
+                                  description: The schedule whose retention is paused; absent if the hold is about the location's encryption.
+                                  maxLength: 253
+                                  type: string
+                              required:
+                              - id
+                              - message
+                              type: object
+                            maxItems: 64
+                            type: array
+                        required:
+                        - digest
+                        type: object
                       takeOver:
                         description: The annotation `etcd.lifeboat.dev/take-over` as the agent saw it.
                         maxLength: 64
@@ -874,6 +907,39 @@ spec:
                 description: 'Kind of store: `S3`, `Azure`, `GCS` or `Directory`.'
                 maxLength: 64
                 type: string
+              settings:
+                description: Whether a restore reverted retention or encryption, according to `settings.json` in the location.
+                properties:
+                  digest:
+                    description: Identifies the versions of the objects that were compared.
+                    maxLength: 64
+                    type: string
+                  holds:
+                    description: Settings that a restore reverted, and that Lifeboat does not follow until you accept or change them.
+                    items:
+                      description: A setting that a restore reverted, and that Lifeboat does not follow.
+                      properties:
+                        id:
+                          description: To accept the restored setting, set the annotation etcd.lifeboat.dev/accept-restored to this value.
+                          maxLength: 64
+                          type: string
+                        message:
+                          description: What was reverted, and what Lifeboat does instead.
+                          maxLength: 4096
+                          type: string
+                        schedule:
+                          description: The schedule whose retention is paused; absent if the hold is about the location's encryption.
+                          maxLength: 253
+                          type: string
+                      required:
+                      - id
+                      - message
+                      type: object
+                    maxItems: 64
+                    type: array
+                required:
+                - digest
+                type: object
               sights:
                 description: 'For directory locations: which directory each master sees, as reported by its agent. All must see the same one.'
                 items:

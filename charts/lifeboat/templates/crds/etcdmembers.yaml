@@ -102,6 +102,45 @@ spec:
                     format: date-time
                     type: string
                 type: object
+              clusterChecks:
+                description: Whether the cluster works after the last restore, as seen from this node. Reported for one day.
+                properties:
+                  checks:
+                    description: The latest results.
+                    items:
+                      description: One check of the cluster.
+                      properties:
+                        fix:
+                          description: What to do about it.
+                          maxLength: 1024
+                          type: string
+                        message:
+                          description: What was found.
+                          maxLength: 1024
+                          type: string
+                        name:
+                          description: ApiServers, Secrets, Controllers, Nodes, KubeletAccess or NextBackup.
+                          maxLength: 64
+                          type: string
+                        result:
+                          description: Passed, Failed, Pending or NotChecked.
+                          maxLength: 64
+                          type: string
+                      required:
+                      - message
+                      - name
+                      - result
+                      type: object
+                    maxItems: 16
+                    type: array
+                  restoreId:
+                    description: The restore after which the checks were made.
+                    maxLength: 64
+                    type: string
+                required:
+                - checks
+                - restoreId
+                type: object
               clusterId:
                 description: etcd's cluster id, 16 hex digits.
                 maxLength: 64
@@ -177,6 +216,10 @@ spec:
                 description: Part of the database that is in use, bytes. Defragmenting frees the rest.
                 format: int64
                 type: integer
+              detectedRestoreTime:
+                description: When the agent last detected a restore that Lifeboat did not make, such as one with etcdutl.
+                format: date-time
+                type: string
               divergence:
                 description: |-
                   Set if this agent's last comparison found members with different data. It applies until a later comparison, by
@@ -202,6 +245,109 @@ spec:
                 - revision
                 - time
                 type: object
+              earlierRestores:
+                description: |-
+                  The restores before the last one, newest first, without their specs. A restore can revert the EtcdRestore of an
+                  earlier one to a state without its outcome.
+                items:
+                  description: Outcome of a restore, from the host's journal. The operator re-creates the EtcdRestore from it.
+                  properties:
+                    attempt:
+                      description: The spec.attempt of the EtcdRestore.
+                      format: int32
+                      type: integer
+                    backupId:
+                      description: The backup that was restored, or was to be, where it is known.
+                      maxLength: 64
+                      type: string
+                    message:
+                      default: ''
+                      description: The outcome, explained for people.
+                      maxLength: 4096
+                      type: string
+                    outageSeconds:
+                      description: How long the API was down, seconds.
+                      format: int64
+                      type: integer
+                    outcome:
+                      description: How it ended.
+                      maxLength: 64
+                      type: string
+                    ref:
+                      description: Name of the EtcdRestore.
+                      maxLength: 253
+                      type: string
+                    restoreId:
+                      description: Identity of the restore.
+                      maxLength: 64
+                      type: string
+                    revision:
+                      description: etcd's revision after the restore.
+                      format: int64
+                      type: integer
+                    safetyBackup:
+                      description: The backup of the state that the restore replaced. Only the node that took it reports it.
+                      properties:
+                        backupId:
+                          description: Its backupId.
+                          maxLength: 64
+                          type: string
+                        location:
+                          description: Name of the location that stores it; absent if version 0.2 or older took it.
+                          maxLength: 253
+                          type: string
+                        nodeName:
+                          description: The node that took it. `lifeboat restore undo` runs there.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                      required:
+                      - backupId
+                      - nodeName
+                      type: object
+                    spec:
+                      description: Spec of the EtcdRestore, approval blanked, as JSON.
+                      maxLength: 16384
+                      type: string
+                    time:
+                      description: When it ended.
+                      format: date-time
+                      type: string
+                  required:
+                  - attempt
+                  - outcome
+                  - ref
+                  - restoreId
+                  type: object
+                maxItems: 16
+                type: array
+              encryptionAtRest:
+                description: |-
+                  The encryption configuration of this node's API server, without its keys. Empty if it has none; absent if that
+                  is not known.
+                items:
+                  description: One entry of an API server's EncryptionConfiguration.
+                  properties:
+                    providers:
+                      description: 'Its providers: identity, kms:VERSION:NAME, or TYPE:v1:NAME#FINGERPRINT with 8 hex digits of a hash of the key.'
+                      items:
+                        maxLength: 4096
+                        type: string
+                      maxItems: 64
+                      type: array
+                    resources:
+                      description: The resources that it applies to, such as secrets.
+                      items:
+                        maxLength: 4096
+                        type: string
+                      maxItems: 64
+                      type: array
+                  required:
+                  - providers
+                  - resources
+                  type: object
+                maxItems: 64
+                type: array
               endpoints:
                 description: Client URLs the agent uses.
                 items:
@@ -220,7 +366,7 @@ spec:
                 description: Free disk space on this master for restores and for buffering uploads, bytes.
                 properties:
                   dataDir:
-                    description: On the file system of etcd's data directory, minus the 5 % of it that a restore leaves free.
+                    description: 'On the file system of etcd''s data directory, minus what a restore leaves free: 5 %, at most 4 GiB.'
                     format: int64
                     type: integer
                   spool:
@@ -285,6 +431,26 @@ spec:
                     description: etcd's revision after the restore.
                     format: int64
                     type: integer
+                  safetyBackup:
+                    description: The backup of the state that the restore replaced. Only the node that took it reports it.
+                    properties:
+                      backupId:
+                        description: Its backupId.
+                        maxLength: 64
+                        type: string
+                      location:
+                        description: Name of the location that stores it; absent if version 0.2 or older took it.
+                        maxLength: 253
+                        type: string
+                      nodeName:
+                        description: The node that took it. `lifeboat restore undo` runs there.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - backupId
+                    - nodeName
+                    type: object
                   spec:
                     description: Spec of the EtcdRestore, approval blanked, as JSON.
                     maxLength: 16384

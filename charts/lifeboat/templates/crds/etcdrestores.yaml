@@ -54,6 +54,11 @@ spec:
               A request to restore etcd: the whole cluster from a backup, or one member from the quorum. Nothing happens before
               its plan is approved. Write access to this kind equals cluster-admin.
             properties:
+              allowUnreadableData:
+                description: |-
+                  Restore even if a node's encryption configuration cannot read the backup's Secrets or other objects. Turns the
+                  blocker UnreadableData into a warning.
+                type: boolean
               approval:
                 default: ''
                 description: Copy status.plan.approvalCode here to start the restore. Any other value starts nothing.
@@ -143,7 +148,7 @@ spec:
                         - locationRef
                         type: object
                       backupRef:
-                        description: An EtcdBackup of this namespace, by name.
+                        description: An EtcdBackup of this namespace, by name or by its backupId.
                         properties:
                           name:
                             description: Name of the object.
@@ -327,8 +332,36 @@ spec:
                 description: 'The backup: that of the plan, and in the end the one that the masters name.'
                 maxLength: 64
                 type: string
+              checks:
+                description: 'The checks behind the condition ClusterHealthy: for each, the worst result that any node reported.'
+                items:
+                  description: One check of the cluster.
+                  properties:
+                    fix:
+                      description: What to do about it.
+                      maxLength: 1024
+                      type: string
+                    message:
+                      description: What was found.
+                      maxLength: 1024
+                      type: string
+                    name:
+                      description: ApiServers, Secrets, Controllers, Nodes, KubeletAccess or NextBackup.
+                      maxLength: 64
+                      type: string
+                    result:
+                      description: Passed, Failed, Pending or NotChecked.
+                      maxLength: 64
+                      type: string
+                  required:
+                  - message
+                  - name
+                  - result
+                  type: object
+                maxItems: 16
+                type: array
               conditions:
-                description: Ready, PlanReady, Approved, Complete, Failed, RolledBack.
+                description: Ready, PlanReady, Approved, Complete, Failed, RolledBack, ClusterHealthy, Undone.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -691,6 +724,34 @@ spec:
                                 maxItems: 500
                                 type: array
                             type: object
+                          revertedSettings:
+                            description: Lifeboat's own settings that the restore reverts.
+                            items:
+                              description: A setting that differs between the cluster and the backup. Never holds a value of a Secret.
+                              properties:
+                                current:
+                                  description: The value now, for people.
+                                  maxLength: 300
+                                  type: string
+                                field:
+                                  description: Path of the field, such as spec.retention.keepLast; absent if the whole object vanishes or comes back.
+                                  maxLength: 300
+                                  type: string
+                                object:
+                                  description: Kind and name, such as EtcdBackupSchedule/daily.
+                                  maxLength: 300
+                                  type: string
+                                restored:
+                                  description: The value after the restore, for people.
+                                  maxLength: 300
+                                  type: string
+                              required:
+                              - current
+                              - object
+                              - restored
+                              type: object
+                            maxItems: 200
+                            type: array
                           revision:
                             description: Revision of the running cluster.
                             format: int64
@@ -703,6 +764,25 @@ spec:
                             description: When the agent looked.
                             format: date-time
                             type: string
+                          warnings:
+                            description: More warnings for the plan. An older operator ignores these, whereas an unknown kind in findings blocks.
+                            items:
+                              description: Something that speaks against a restore, or is to be known before it is approved.
+                              properties:
+                                kind:
+                                  description: Kind of the blocker or warning. A kind that the operator does not know, from a newer agent, is a blocker.
+                                  maxLength: 64
+                                  type: string
+                                message:
+                                  description: What was found, and what to do about it.
+                                  maxLength: 900
+                                  type: string
+                              required:
+                              - kind
+                              - message
+                              type: object
+                            maxItems: 64
+                            type: array
                         required:
                         - backup
                         - clusterId
@@ -890,7 +970,7 @@ spec:
                         format: date-time
                         type: string
                       revisions:
-                        description: Number of revisions between the backup and the plan.
+                        description: Number of revisions between the backup and the plan, without those that restores skipped.
                         format: int64
                         type: integer
                       to:
@@ -1048,6 +1128,34 @@ spec:
                         maxItems: 500
                         type: array
                     type: object
+                  revertedSettings:
+                    description: Lifeboat's own settings that the restore reverts.
+                    items:
+                      description: A setting that differs between the cluster and the backup. Never holds a value of a Secret.
+                      properties:
+                        current:
+                          description: The value now, for people.
+                          maxLength: 300
+                          type: string
+                        field:
+                          description: Path of the field, such as spec.retention.keepLast; absent if the whole object vanishes or comes back.
+                          maxLength: 300
+                          type: string
+                        object:
+                          description: Kind and name, such as EtcdBackupSchedule/daily.
+                          maxLength: 300
+                          type: string
+                        restored:
+                          description: The value after the restore, for people.
+                          maxLength: 300
+                          type: string
+                      required:
+                      - current
+                      - object
+                      - restored
+                      type: object
+                    maxItems: 200
+                    type: array
                   warnings:
                     description: 'What to know before approving, each as `Kind: message`.'
                     items:
@@ -1064,6 +1172,26 @@ spec:
                 description: Revision of the restored cluster.
                 format: int64
                 type: integer
+              safetyBackup:
+                description: The backup of the state that this restore replaced. `kubectl lifeboat restore undo` restores it.
+                properties:
+                  backupId:
+                    description: Its backupId.
+                    maxLength: 64
+                    type: string
+                  location:
+                    description: Name of the location that stores it; absent if version 0.2 or older took it.
+                    maxLength: 253
+                    type: string
+                  nodeName:
+                    description: The node that took it. `lifeboat restore undo` runs there.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                required:
+                - backupId
+                - nodeName
+                type: object
               step:
                 description: The step that the restore is at, such as "4/10 Quiesce".
                 maxLength: 64
