@@ -16,4 +16,6 @@ if [ ! -x "$prefix/bin/cargo-nextest" ]; then
   fi
 fi
 [ $# -gt 0 ] || exit 0
+# With RUST_BACKTRACE set, every error of a polled condition would capture and resolve a backtrace.
+export RUST_LIB_BACKTRACE=${RUST_LIB_BACKTRACE:-0}
 exec "$prefix/bin/cargo-nextest" nextest "$1" --workspace --locked "${@:2}"
