@@ -43,7 +43,7 @@ async fn store(masters: &TestMasters, commit: &str) -> Result<()> {
     let recipient = run("age-keygen", &["-y", &identity]).await?;
     for name in LOCATIONS {
         std::fs::create_dir(node.path(STORED).join(name))?;
-        let mut spec = json!({"directory": {"path": format!("{STORED}/{name}")}});
+        let mut spec = json!({"directory": {"mount": name, "path": format!("{STORED}/{name}")}});
         if name == "encrypted" {
             spec["encryption"] = json!({"recipients": [recipient.trim()]});
         }
