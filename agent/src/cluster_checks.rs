@@ -1,4 +1,4 @@
-//! Checks the cluster from a control-plane node, with that node's admin kubeconfig (docs/adr/074). Only reads the
+//! Checks the cluster from a control-plane node, with that node's admin kubeconfig (docs/adr/068). Only reads the
 //! cluster; writes and deletes one test object in a location that is given as a file.
 
 use std::io::{self, Write};
@@ -11,6 +11,7 @@ use kube::Client;
 use lifeboat_archives::archives::{ArchiveLocationArguments, ClusterArchives};
 use lifeboat_crds::NodeName;
 use lifeboat_crds::cluster_check::ClusterCheck;
+use lifeboat_crds::location::AccessMode;
 use lifeboat_decisions::cluster_checks::observed::{ObservedCluster, ObservedLocation, Unobserved};
 use lifeboat_decisions::cluster_checks::{CheckTimes, checks_text, evaluate_cluster};
 use lifeboat_master::host::discovery::EtcdDiscovery;
@@ -127,24 +128,39 @@ impl CommandChecks {
 }
 
 /// Whether this node can write a backup to the location of a file. A cluster without the operator has no other.
+/// Returns `None` for a read-only location, and after an interrupt.
+///
+/// With `state_dir`, this node must also be an owner. Not every node need be one: a single node may take all backups.
 pub async fn probe_location(
     node: &NodeName,
-    state_dir: &Path,
+    state_dir: Option<&Path>,
     location: &ArchiveLocationArguments,
     cancel: &CancellationToken,
-) -> ObservedLocation {
-    let file = location.read_location_file();
-    let name = file.as_ref().map_or_else(|_| "of --location".to_owned(), |file| file.name());
-    let problem = match (file, ClusterArchives::open(location, cancel).await) {
-        (Err(error), _) => Some(error.to_string()),
-        (_, Err(error)) => Some(error.to_string()),
-        (Ok(file), Ok(archives)) => {
-            let (spec, store) = (file.location().spec, archives.store.as_ref());
-            match find_refusal_of_location(state_dir, (&spec, store), &archives.cluster).await {
-                Some(refusal) => Some(refusal),
-                None => check_store_can_coordinate(store, node).await.err().map(|error| error.to_string()),
-            }
+) -> Option<ObservedLocation> {
+    let observed = |name, problem| ObservedLocation { name, probed: Some(Timestamp::now()), problem };
+    let file = match location.read_location_file() {
+        Ok(file) => file,
+        Err(error) => return Some(observed("of --location".to_owned(), Some(error.to_string()))),
+    };
+    let spec = file.location().spec;
+    if spec.access_mode == AccessMode::ReadOnly {
+        return None;
+    }
+    let find_problem = async {
+        let archives = match ClusterArchives::open(location, cancel).await {
+            Ok(archives) => archives,
+            Err(error) => return Some(error.to_string()),
+        };
+        let store = archives.store.as_ref();
+        let refusal = match state_dir {
+            Some(state_dir) => find_refusal_of_location(state_dir, (&spec, store), &archives.cluster).await,
+            None => None,
+        };
+        match refusal {
+            Some(refusal) => Some(refusal),
+            None => check_store_can_coordinate(store, node).await.err().map(|error| error.to_string()),
         }
     };
-    ObservedLocation { name, probed: Some(Timestamp::now()), problem }
+    let problem = cancel.run_until_cancelled(Box::pin(find_problem)).await?;
+    Some(observed(file.name(), problem))
 }

@@ -30,7 +30,7 @@ pub async fn rebuild_and_check(
     let host = HostOptions::default();
     let access = NodeAccess::new(&node, &host.root, &read_host(&host).discovery);
     let location = match arguments.backup_target() {
-        Some((location, state_dir)) => Some(probe_location(&NodeName(node.clone()), state_dir, location, cancel).await),
+        Some((location, state_dir)) => probe_location(&NodeName(node.clone()), Some(state_dir), location, cancel).await,
         None => None,
     };
     let checks = CommandChecks { access, restored: Some(started), timeout: TIMEOUT, location };

@@ -43,7 +43,9 @@ pub async fn print_outcome(
     let rediscovered = discover_restore_host(host.given.clone()).await;
     let host = rediscovered.as_ref().unwrap_or(host);
     let mut checks = checks_after_last_restore(host);
-    checks.location = Some(probe_location(&host.name, &host.node.state_dir, location, cancel).await);
+    let has_started_it = host.restore(id).read_order_alone().is_ok_and(|order| order.author == host.name);
+    let state_dir = has_started_it.then_some(host.node.state_dir.as_path());
+    checks.location = probe_location(&host.name, state_dir, location, cancel).await;
     run_checks(&checks, out, cancel).await.map(drop)
 }
 

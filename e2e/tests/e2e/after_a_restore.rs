@@ -12,7 +12,7 @@ use lifeboat_e2e::manifests::backup;
 use lifeboat_e2e::masters::{BuildKind, LIFEBOAT, MasterCommandOutput, TestMasters};
 use lifeboat_e2e::pages::commands;
 use lifeboat_e2e::plugin_user::PluginUser;
-use lifeboat_e2e::requests::{approve, planned, reason, restore};
+use lifeboat_e2e::requests::{approve, reason, restore};
 use lifeboat_e2e::restores::HostRestores;
 use lifeboat_e2e::wait::eventually;
 use lifeboat_testbed::{Signal, Testbed, TestbedOptions};
@@ -36,16 +36,22 @@ async fn start_cluster(name: &str, scheduler: bool) -> Result<TestCluster> {
 }
 
 /// Takes a backup, creates the ConfigMap `newer`, and approves the restore `back` of that backup.
-async fn start_restore(cluster: &TestCluster, hold: bool) -> Result<()> {
-    cluster.create_location("bucket").await?;
+async fn start_restore(cluster: &mut TestCluster, hold: bool) -> Result<()> {
+    cluster.apply(&cluster.s3_objects("bucket", "bucket").all()).await?;
+    wait_for_condition(cluster, "etcdbl", "bucket", "Ready").await?;
     cluster.apply(&backup("good", "bucket")).await?;
-    cluster.wait_for("etcdb", "good", LIMIT, |backup| is_condition(backup, "Complete", "True")).await?;
+    wait_for_condition(cluster, "etcdb", "good", "Complete").await?;
     cluster.kubectl(&["create", "configmap", "newer"]).await?;
     let mut request = restore("back", &json!({"backupRef": {"name": "good"}}));
     request["spec"]["cluster"]["holdBeforeRelease"] = hold.into();
     cluster.apply(&request).await?;
-    let (_, code) = planned(cluster, "back").await?;
-    approve(cluster, "back", &code).await
+    let planned = wait_for_condition(cluster, "etcdr", "back", "PlanReady").await?;
+    approve(cluster, "back", planned["status"]["plan"]["approvalCode"].as_str().context("no code")?).await
+}
+
+/// On a slow machine the operator can lose its lease and exit at any time.
+async fn wait_for_condition(cluster: &mut TestCluster, resource: &str, name: &str, type_: &str) -> Result<Value> {
+    cluster.wait_for_while_restarting(resource, name, LIMIT, |object| is_condition(object, type_, "True")).await
 }
 
 async fn has_newer_config_map(cluster: &TestCluster) -> Result<bool> {
@@ -130,7 +136,7 @@ async fn enable_encryption(testbed: &Testbed, key: &str) -> Result<()> {
 async fn a_working_cluster_passes_every_check_after_a_restore() -> Result<()> {
     let mut cluster = start_cluster("checks-pass", true).await?;
     let _kubelet = StandInKubelet::start(&cluster.bed).await?;
-    start_restore(&cluster, false).await?;
+    start_restore(&mut cluster, false).await?;
 
     let watched = watch(&mut cluster).await?;
     insta::assert_snapshot!(last_lines(&watched.out));
@@ -150,7 +156,7 @@ async fn secrets_that_cannot_be_decrypted_fail_the_checks_until_the_key_is_back(
     let mut cluster = start_cluster("checks-secrets", false).await?;
     enable_encryption(&cluster.bed, "a").await?;
     cluster.restart_ended().await?;
-    start_restore(&cluster, true).await?;
+    start_restore(&mut cluster, true).await?;
     let node = &cluster.bed.nodes()[0];
     eventually("the restore to commit", LIMIT, async || {
         let status = node.command(LIFEBOAT).args(["restore", "status"]).output().await?;
@@ -181,12 +187,12 @@ async fn secrets_that_cannot_be_decrypted_fail_the_checks_until_the_key_is_back(
 #[tokio::test]
 async fn a_restore_is_undone_by_the_printed_command() -> Result<()> {
     let mut cluster = start_cluster("undo", false).await?;
-    start_restore(&cluster, false).await?;
+    start_restore(&mut cluster, false).await?;
     let watched = watch(&mut cluster).await?;
     ensure!(!has_newer_config_map(&cluster).await?);
-    let restored = cluster.get("etcdr", "back").await?.context("no restore")?;
     // Neither a kubelet nor a scheduler runs here.
-    ensure!(reason(&restored, "ClusterHealthy") == "ChecksIncomplete", "{restored:#}");
+    let is_checked = |restore: &Value| reason(restore, "ClusterHealthy") == "ChecksIncomplete";
+    let restored = cluster.wait_for_while_restarting("etcdr", "back", LIMIT, is_checked).await?;
     let safety = restored["status"]["safetyBackup"]["backupId"].as_str().context("no safety backup")?;
     let undo = printed(&watched.out, "kubectl lifeboat restore undo")?;
     ensure!(watched.out.contains(safety) && commands(PAGE, "undo") == [undo]);
@@ -200,7 +206,7 @@ async fn a_restore_is_undone_by_the_printed_command() -> Result<()> {
     run_with_input(&mut cluster, terminal, "undo-back\n").await?.ended(0, &["Restore undo-back: etcd was restored"])?;
 
     ensure!(has_newer_config_map(&cluster).await?);
-    let undone = cluster.wait_for("etcdr", "back", LIMIT, |restore| is_condition(restore, "Undone", "True")).await?;
+    let undone = wait_for_condition(&mut cluster, "etcdr", "back", "Undone").await?;
     ensure!(undone["status"]["phase"] == "Undone" && undone["status"]["step"].is_null(), "{undone:#}");
     ensure!(is_condition(&undone, "Complete", "True"), "{undone:#}");
     ensure!(undone["status"]["restoreId"] == restored["status"]["restoreId"], "{undone:#}");
@@ -211,12 +217,12 @@ async fn a_restore_is_undone_by_the_printed_command() -> Result<()> {
 #[tokio::test]
 async fn a_safety_backup_is_found_by_its_id_without_an_etcdbackup() -> Result<()> {
     let mut cluster = start_cluster("undo-unlisted", false).await?;
-    start_restore(&cluster, false).await?;
+    start_restore(&mut cluster, false).await?;
     let has_safety = |restore: &Value| restore["status"]["safetyBackup"].is_object();
     let restored = cluster.wait_for_while_restarting("etcdr", "back", LIMIT, has_safety).await?;
     let id = restored["status"]["safetyBackup"]["backupId"].as_str().context("no ID")?;
     let name = format!("safety-{id}");
-    cluster.wait_for("etcdb", &name, LIMIT, |backup| is_condition(backup, "Ready", "True")).await?;
+    wait_for_condition(&mut cluster, "etcdb", &name, "Ready").await?;
     let plan = |name: &str| format!("kubectl lifeboat restore plan {name} --from-backup {id} -o json");
     let listed = run(&mut cluster, &plan("listed")).await?.done()?.json()?;
 

@@ -15,9 +15,12 @@ start() {
     --lost master-1 --lost master-2 --acknowledge-lost-quorum "$@"
 }
 code=$(start --output json | jq --raw-output .approvalCode) || fail "no plan"
-start --approve "$code" > /dev/null || fail "it does not end well: $(within master-0 /opt/lifeboat/bin/lifeboat restore status)"
-eventually 60 "the API to answer" kubectl get --raw /readyz
+# The command goes on to check the cluster, and waits for the lost nodes. That is not part of the outage.
+start --approve "$code" > /dev/null &
+restoring=$!
+PAUSE=1 eventually 300 "the API to answer" kubectl get --raw /readyz --request-timeout=3s
 seconds=$((SECONDS - approved))
+wait $restoring || fail "it does not end well: $(within master-0 /opt/lifeboat/bin/lifeboat restore status)"
 measured "one master serves" "$seconds s after the human began"
 d get configmap "before-$name" > /dev/null || fail "an object that the backup holds is not there"
 for machine in master-1 master-2; do "$here/../cluster.sh" rebuild "$machine"; done

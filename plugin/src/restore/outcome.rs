@@ -19,7 +19,9 @@ pub fn is_being_checked(restore: &EtcdRestore) -> bool {
 /// What follows the message of a restore that has ended.
 pub fn outcome_text(restore: &EtcdRestore) -> String {
     let name = restore.metadata.name.as_deref().unwrap_or_default();
-    let Some(status) = &restore.status else { return String::new() };
+    // A restore that was rolled back has a safety backup too, but nothing to undo.
+    let status = restore.status.as_ref().filter(|_| super::is_true(restore, ConditionType::Complete));
+    let Some(status) = status else { return String::new() };
     let mut screen = ScreenText::new(usize::MAX);
     if let Some(undone) = condition(restore, ConditionType::Undone) {
         screen.paragraph(&format!("It was undone: {}.", undone.message));
@@ -41,4 +43,20 @@ pub fn outcome_text(restore: &EtcdRestore) -> String {
         return screen.into_text();
     }
     screen.into_text() + &checks_text(&status.checks)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::restore::tests::restore;
+
+    #[test]
+    fn an_undo_is_offered_only_for_a_restore_that_succeeded() {
+        let status = || json!({"safetyBackup": {"backupId": "20261124-113000-0123abcd", "nodeName": "cp1"}});
+        let restored = restore("Restored", "", &[("Complete", "Restored")], status());
+        assert!(outcome_text(&restored).contains("kubectl lifeboat restore undo back"));
+        assert_eq!(outcome_text(&restore("RolledBack", "", &[("Failed", "RolledBack")], status())), "");
+    }
 }
