@@ -301,9 +301,9 @@ async fn place_snapshot(
             .map_err(ArchiveError::Refused)?;
         Ok(FetchTarget::new(&snapshot, manifest)?.temporary())
     };
-    let FetchedArchive { found, facts, file } =
-        fetch_archive(which, &arguments.unlock, target, cancel).await.map_err(explain_fetch)?;
-    let files = found.manifest.control_plane.and_then(|files| files.data);
+    let fetched = fetch_archive(which, &arguments.unlock, target, cancel).await.map_err(explain_fetch)?;
+    let files = fetched.fetch_control_plane_files().await?;
+    let FetchedArchive { found, facts, file, .. } = fetched;
     Ok(PlacedSnapshot { name: found.manifest.backup_id.to_string(), proven: proven_snapshot(&file, facts)?, files })
 }
 

@@ -338,7 +338,7 @@ pub async fn run_archive_command(
         }
         ArchiveCommand::Fetch { which, unlock, file, output } => {
             let target = |manifest: &Manifest| Ok(FetchTarget::new(&file, manifest)?);
-            let FetchedArchive { found, facts, file } = fetch_archive(&which, &unlock, target, cancel).await?;
+            let FetchedArchive { found, facts, file, .. } = fetch_archive(&which, &unlock, target, cancel).await?;
             until_closed(output::write_proof(out, output, &found, &facts, Some(&file)))
         }
         ArchiveCommand::Delete(arguments) => run_delete(arguments, out, cancel).await,
@@ -353,6 +353,19 @@ pub struct FetchedArchive {
     pub found: FoundManifest,
     pub facts: CheckedSnapshot,
     pub file: PathBuf,
+    archives: ClusterArchives,
+}
+
+impl FetchedArchive {
+    /// The control plane's files, still encrypted, if the archive has them. `found` is read without them.
+    pub async fn fetch_control_plane_files(&self) -> Result<Option<String>, ArchiveError> {
+        if !self.found.manifest.control_plane.as_ref().is_some_and(|files| files.facts.files > 0) {
+            return Ok(None);
+        }
+        let whole = self.archives.manifests().fetch_with_files(&self.found.manifest.backup_id).await?;
+        refuse_altered(&whole)?;
+        Ok(whole.manifest.control_plane.and_then(|files| files.data))
+    }
 }
 
 /// Proves an archive and leaves its snapshot where `target` says, which may also refuse it for what its manifest says.
@@ -371,7 +384,7 @@ pub async fn fetch_archive(
     let wanted = FetchOptions { target: Some(target), identities };
     let facts = prove_archive(shelf.store.as_ref(), &shelf.data_key(manifest)?, manifest, wanted, cancel).await?;
     shelf.warn_of_unread_keys(&found);
-    Ok(FetchedArchive { found, facts, file })
+    Ok(FetchedArchive { found, facts, file, archives: shelf })
 }
 
 /// Whoever closes the pipe (`| head`) has seen enough. Only where nothing is left to be done.

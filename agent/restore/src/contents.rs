@@ -37,7 +37,7 @@ pub struct InspectionRequest {
 
 impl InspectionRequest {
     pub fn of(form: RequestForm, lost: &[NodeName], manifest: &Manifest) -> Self {
-        let has_files = manifest.control_plane.as_ref().is_some_and(|files| files.data.is_some());
+        let has_files = manifest.control_plane.as_ref().is_some_and(|files| files.facts.files > 0);
         Self { form, lost: lost.to_vec(), has_files }
     }
 }

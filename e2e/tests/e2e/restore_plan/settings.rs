@@ -56,7 +56,8 @@ async fn back_up_and_change_settings(cluster: &mut TestCluster) -> Result<[Strin
 async fn read_settings(cluster: &TestCluster) -> Result<BTreeMap<String, Value>> {
     let mut settings = BTreeMap::new();
     for (resource, field) in [("etcdbs", "spec"), ("etcdbl", "spec"), ("secrets", "data"), ("configmaps", "data")] {
-        for object in cluster.list(resource).await? {
+        let list: Value = serde_json::from_str(&cluster.kubectl(&["get", resource, "-o", "json"]).await?)?;
+        for object in list["items"].as_array().context("no items")? {
             settings.insert(format!("{resource}/{}", object["metadata"]["name"]), object[field].clone());
         }
     }
@@ -84,8 +85,8 @@ async fn both_plans_list_every_reverted_setting_and_no_key() -> Result<()> {
     let plan = &object["status"]["plan"];
     let warnings = findings(&plan["warnings"], "SettingsReverted");
     ensure!(warnings.len() == 1 && warnings[0].contains("kubectl lifeboat restore reapply back"), "{plan:#}");
-    let secret = cluster.get("secrets", "offsite").await?.context("no Secret")?;
-    for key in [OLD_KEY, NEW_KEY, secret["data"]["AWS_SECRET_ACCESS_KEY"].as_str().context("no key")?] {
+    let secret = cluster.kubectl(&["get", "secret", "offsite", "-o", "jsonpath={.data.AWS_SECRET_ACCESS_KEY}"]).await?;
+    for key in [OLD_KEY, NEW_KEY, secret.trim()] {
         ensure!(!object.to_string().contains(key), "{object:#}");
     }
 
