@@ -44,6 +44,8 @@ use crate::restore_commands::{RestoreCommand, run_restore_command};
 
 /// Reading, verifying, compressing and uploading go on at once; every further thread costs memory.
 const WORKER_THREADS: usize = 2;
+/// Tokio's default of 2 MiB is too little for nested futures in builds without optimisation.
+const STACK_SIZE: usize = if cfg!(debug_assertions) { 8 << 20 } else { 2 << 20 };
 
 fn main() -> ExitCode {
     lifeboat_glibc::heap::keep_small();
@@ -219,6 +221,7 @@ fn start_agent(config: AgentConfig) -> anyhow::Result<()> {
 fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_multi_thread()
         .worker_threads(WORKER_THREADS)
+        .thread_stack_size(STACK_SIZE)
         .enable_all()
         .build()
         .context("cannot start the runtime")

@@ -91,8 +91,8 @@ impl ArchiveTaskRunner {
         let work = async {
             match errand {
                 ArchiveTask::Verify => self.verify(backup, progress, cancel).await,
-                ArchiveTask::Pin => self.small(progress, self.pin(backup, order, cancel)).await,
-                ArchiveTask::Delete => self.small(progress, self.delete(backup, order, cancel)).await,
+                ArchiveTask::Pin => self.small(progress, Box::pin(self.pin(backup, order, cancel))).await,
+                ArchiveTask::Delete => self.small(progress, Box::pin(self.delete(backup, order, cancel))).await,
             }
         };
         let done = tokio::select! {

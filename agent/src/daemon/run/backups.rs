@@ -116,7 +116,8 @@ impl BackupWorker {
 impl AssignmentWorker<EtcdBackup> for BackupWorker {
     async fn carry(self: Arc<Self>, backup: EtcdBackup, order: AssignedWork, cancel: CancellationToken) {
         let progress = Arc::new(TaskProgress::default());
-        let work = self.work(&backup, &order, &progress, &cancel);
+        // Boxed, because every function that passes a future on keeps copies of it on the stack.
+        let work = Box::pin(self.work(&backup, &order, &progress, &cancel));
         carry_out::<EtcdBackup, _>(&self.reporter, &order, &progress, &cancel, work).await;
     }
 }
