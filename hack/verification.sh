@@ -3,15 +3,20 @@
 #
 #   hack/verification.sh add JOURNEY   rows of one journey, JSON lines on standard input, in the place of those it had
 #   hack/verification.sh page          writes docs/verification.md; a part of which there are no rows here stays as it is
+#
+# Journeys of the process tier are called process/GROUP. Write the page only after all of them ran: it lists no other rows.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 rows=target/verification.json
 page=docs/verification.md
+
+# Tests add their rows in parallel.
+mkdir -p target
+exec 9> "$rows.lock"
+flock 9
 [ -s "$rows" ] || echo '{"rows": []}' > "$rows"
 
 add() {
-  exec 9> "$rows.lock"
-  flock 9
   jq --arg journey "$1" --slurpfile new /dev/stdin \
     '.rows |= map(select(.journey != $journey)) + ($new | map({journey: $journey} + .))' "$rows" > "$rows.new"
   mv "$rows.new" "$rows"
@@ -26,7 +31,7 @@ def moments: map(sub(" on master-[0-9]+$"; "") | gsub(" \\{[^}]*\\}"; "")
   | [{name: (map(select(.when == "" and .name != "-") | .name) | unique | join("; "))}, {prefix: "before ", name: names("Before")}, {prefix: "after ", name: names("After")},
      {prefix: "after the entry ", name: names("Recorded")}]
   | map(select(.name != "") | "\(.prefix // "")\(.name)") | join("; ");
-[.rows[] | select(FILTER)] | reduce .[] as $row ([]; (map([.fault, .outcome, .asExpected]) | index([[$row.fault, $row.outcome, $row.asExpected]])) as $at
+[.rows[] | select(FILTER)] | sort_by(.journey) | reduce .[] as $row ([]; (map([.fault, .outcome, .asExpected]) | index([[$row.fault, $row.outcome, $row.asExpected]])) as $at
   | if $at then .[$at].steps += [$row.step] else . + [$row + {steps: [$row.step]}] end)
 | .[] | "| \(.fault) | \(.steps | moments) | \(.outcome | outcome)\(if .asExpected then "" else " (**not as expected**)" end) |"
 JQ
@@ -47,8 +52,8 @@ page() {
 What went wrong in restores of three masters, and how they ended. Every row was seen. The data of each master was checked,
 whatever Lifeboat reported. Steps and journal entries are those of the [restore protocol](restore-protocol.md).
 TEXT
-    part "On processes" '.journey == "host" or .journey == "peculiar"'
-    part "On masters of kubeadm" '.journey != "host" and .journey != "peculiar"'
+    part "On processes" '.journey | startswith("process/")'
+    part "On masters of kubeadm" '.journey | startswith("process/") | not'
     cat <<'TEXT'
 
 `make restore-matrix` writes the first table, with deadlines of 60 s: where the store stays away, masters that may go back do so

@@ -1,6 +1,9 @@
 //! Three masters with the administrator's tools and nothing else of Lifeboat: no operator, no agents, etcd under the
 //! supervisor. What a person would type on them, and what they would look at afterwards.
 
+mod output;
+mod setup;
+
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -11,7 +14,8 @@ use anyhow::{Context, Result, bail, ensure};
 use lifeboat_testbed::{EtcdLine, Signal, Testbed, TestbedNode, TestbedOptions};
 use serde_json::Value;
 
-use crate::cluster::workspace;
+pub use self::output::MasterCommandOutput;
+pub use self::setup::{BuildKind, etcd_only, line_or, whole_control_plane, with_api};
 use crate::schema;
 use crate::wait::eventually;
 
@@ -26,6 +30,8 @@ pub const CRASH_FILE: &str = "/run/lifeboat/crash";
 const CLIENTS: [&str; 3] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"];
 /// Revisions by which a restore goes beyond the highest seen.
 pub const BUMP: i64 = 1_000_000_000;
+/// Prefix of the keys that stand for objects on a testbed without an API server.
+const MARKERS: &str = "/test/";
 /// Longer than any command of the tools takes here.
 const COMMAND: Duration = Duration::from_secs(180);
 /// Within which a cluster serves again after its members were started.
@@ -38,80 +44,6 @@ pub fn member_runs(node: &TestbedNode) -> Vec<PathBuf> {
         .filter(|entry| entry.file_name().to_string_lossy().starts_with("member-"))
         .map(|entry| entry.path())
         .collect()
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum BuildKind {
-    /// What ships.
-    Release,
-    /// One that can be told to kill itself at a step.
-    WithCrashPoints,
-    /// The last release, which can be told so too.
-    LastRelease,
-}
-
-impl BuildKind {
-    /// Where its programs are. Of what ships: `LIFEBOAT_BIN_DIR`, else the development build.
-    pub fn directory(self) -> PathBuf {
-        let target = std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| workspace().join("target"), PathBuf::from);
-        match self {
-            Self::Release => std::env::var_os("LIFEBOAT_BIN_DIR").map_or_else(|| target.join("debug"), PathBuf::from),
-            Self::WithCrashPoints => target.join("debug"),
-            Self::LastRelease => target.join("released/bin"),
-        }
-    }
-
-    pub fn program(self, name: &str) -> Result<PathBuf> {
-        let path = self.directory().join(name);
-        let make = match self {
-            Self::Release => "run `cargo build --workspace`, or set LIFEBOAT_BIN_DIR",
-            Self::WithCrashPoints => "run `cargo build --workspace`",
-            Self::LastRelease => "run hack/released.sh",
-        };
-        ensure!(path.exists(), "{} does not exist: {make}", path.display());
-        Ok(path.canonicalize()?)
-    }
-}
-
-/// The line of etcd that a program of the process tier runs; `LIFEBOAT_ETCD_LINE` chooses another one for all.
-pub fn line_or(line: EtcdLine) -> Result<EtcdLine> {
-    match std::env::var("LIFEBOAT_ETCD_LINE") {
-        Ok(text) => Ok(text.parse()?),
-        Err(_) => Ok(line),
-    }
-}
-
-/// How a command ended, and what it said.
-#[derive(Clone, Debug)]
-pub struct MasterCommandOutput {
-    pub code: i32,
-    pub out: String,
-    pub err: String,
-}
-
-impl MasterCommandOutput {
-    pub fn done(self) -> Result<Self> {
-        self.ended(0, &[])
-    }
-
-    /// Expects an exit code, and words on either stream.
-    pub fn ended(self, code: i32, words: &[&str]) -> Result<Self> {
-        let both = format!("{}{}", self.out, self.err);
-        ensure!(self.code == code, "exit code {} instead of {code}: {both}", self.code);
-        for word in words {
-            ensure!(both.contains(word), "{word:?} is not in: {both}");
-        }
-        Ok(self)
-    }
-
-    /// Expects that it was refused, with exit code 4 and words that say why.
-    pub fn refused(self, words: &[&str]) -> Result<Self> {
-        self.ended(4, words)
-    }
-
-    pub fn json(&self) -> Result<Value> {
-        serde_json::from_str(&self.out).with_context(|| format!("no JSON: {}", self.out))
-    }
 }
 
 /// Puts program and tools on every master, where `lifeboat install` would put them: of each line of etcd that was
@@ -172,9 +104,9 @@ impl TestMasters {
         Ok(Self { bed })
     }
 
-    /// As [`Self::start`], with etcd under the supervisor on every master.
-    pub async fn supervised(name: &str, line: EtcdLine, build: BuildKind) -> Result<Self> {
-        let masters = Self::start(name, line, build).await?;
+    /// As [`Self::start_on`], with etcd under the supervisor on every master.
+    pub async fn start_supervised(options: TestbedOptions, build: BuildKind) -> Result<Self> {
+        let masters = Self::start_on(options, build).await?;
         masters.supervise(build).await?;
         Ok(masters)
     }
@@ -265,13 +197,43 @@ impl TestMasters {
         self.bed.etcd_healthy(SERVES).await
     }
 
-    /// Starts the API server where one is to run, and waits until it is ready.
+    /// Starts the API servers and controller managers that the testbed has, if any, and waits until the API is ready.
     pub async fn start_api(&self) -> Result<()> {
-        let first = &self.nodes()[0];
-        for pod in ["kube-apiserver", "kube-controller-manager"] {
-            first.start_pod(pod).await?;
+        let options = self.bed.options();
+        for node in &self.nodes()[..options.api_servers] {
+            node.start_pod("kube-apiserver").await?;
+            if options.controller_manager {
+                node.start_pod("kube-controller-manager").await?;
+            }
         }
         self.bed.api_ready(SERVES).await
+    }
+
+    /// Backs up the first node's etcd to a file, and copies that to the other nodes.
+    pub async fn back_up_to_all(&self, file: &str) -> Result<()> {
+        let first = &self.nodes()[0];
+        self.run(first, &["etcd", "backup", "--file", file]).await?.done()?;
+        self.copy_to_others(first, file)
+    }
+
+    /// Runs [`Self::restore`] for a file on the first node, then on the others with its order file. Returns the output
+    /// of the first.
+    pub async fn restore_on_all(&self, file: &str, flags: &[&str]) -> Result<MasterCommandOutput> {
+        let (first, order) = (&self.nodes()[0], format!("{file}.order"));
+        let output = self.restore(first, &[&["--file", file], flags].concat()).await?.done()?;
+        self.copy_to_others(first, &order)?;
+        for node in &self.nodes()[1..] {
+            self.restore(node, &[&["--file", file, "--order", &order], flags].concat()).await?.done()?;
+        }
+        Ok(output)
+    }
+
+    /// The code of the restore from a file that is staged on a node, or else of the last one.
+    pub async fn restore_code(&self, node: &TestbedNode, flags: &[&str]) -> Result<String> {
+        let args = [&["etcd", "restore", "--status", "-o", "json"], flags].concat();
+        let status = self.run(node, &args).await?.done()?.json()?;
+        let code = status["code"].as_str().or(status["lastResult"]["code"].as_str());
+        code.map(str::to_owned).with_context(|| format!("no code in {status:#}"))
     }
 
     /// Damages a master's database, so that its etcd ends at every start, and waits until it does.
@@ -291,11 +253,20 @@ impl TestMasters {
         .with_context(|| node.pod_log_tail("etcd"))
     }
 
+    /// Creates a ConfigMap, or a key in etcd if the testbed has no API server.
     pub async fn create(&self, name: &str) -> Result<()> {
+        if self.bed.options().api_servers == 0 {
+            return self.bed.etcdctl(&self.nodes()[0], &["put", &format!("{MARKERS}{name}"), "a=b"]).await.map(drop);
+        }
         self.bed.kubectl(&["-n", "default", "create", "configmap", name, "--from-literal=a=b"]).await.map(drop)
     }
 
+    /// The names from [`Self::create`] that exist now, sorted.
     pub async fn created(&self) -> Result<Vec<String>> {
+        if self.bed.options().api_servers == 0 {
+            let keys = self.bed.etcdctl(&self.nodes()[0], &["get", "--prefix", "--keys-only", MARKERS]).await?;
+            return Ok(keys.lines().filter_map(|key| key.strip_prefix(MARKERS)).map(str::to_owned).collect());
+        }
         let args = ["-n", "default", "get", "configmaps", "-o", "jsonpath={.items[*].metadata.name}"];
         let names = self.bed.kubectl(&args).await?;
         Ok(names.split_whitespace().filter(|name| *name != "kube-root-ca.crt").map(str::to_owned).collect())
@@ -315,6 +286,14 @@ impl TestMasters {
             revision: i64::try_from(number("/header/revision")?)?,
             is_learner: status["isLearner"].as_bool().unwrap_or(false),
         })
+    }
+
+    /// Waits until a node's member serves linearizable reads, for which it needs a leader.
+    pub async fn wait_leader(&self, node: &TestbedNode) -> Result<()> {
+        eventually(&format!("a leader for {}", node.name), SERVES, async || {
+            self.bed.etcdctl(node, &["endpoint", "health", "--command-timeout=3s"]).await.map(|_| Some(()))
+        })
+        .await
     }
 
     /// Waits until all members are voters of one cluster with the same content, and gives the cluster.
@@ -396,11 +375,11 @@ impl TestMasters {
         .with_context(|| node.pod_log_tail("etcd"))
     }
 
-    /// Waits until a master's etcd log holds a text, beyond what it held at `from`.
-    pub async fn wait_log(&self, node: &TestbedNode, from: u64, text: &str, limit: Duration) -> Result<()> {
+    /// Waits until a master's etcd log holds a text, beyond what it held at `from`, and returns that line.
+    pub async fn wait_log(&self, node: &TestbedNode, from: u64, text: &str, limit: Duration) -> Result<String> {
         eventually(&format!("{text:?} in the log of {}", node.name), limit, async || {
             let log = self.log_from(node, from)?;
-            anyhow::Ok(log.contains(text).then_some(()))
+            anyhow::Ok(log.lines().find(|line| line.contains(text)).map(str::to_owned))
         })
         .await
         .with_context(|| node.pod_log_tail("etcd"))
@@ -440,17 +419,35 @@ pub fn empty_volume(node: &TestbedNode) -> Result<()> {
     Ok(())
 }
 
-/// Stops a pod that runs, if it does: an API server stops to listen at once, but would drain its connections for half a
-/// minute.
+/// Checks that the supervisor in a node's etcd pod has not started etcd.
+pub fn ensure_etcd_is_held(node: &TestbedNode) -> Result<()> {
+    let pid = node.pod_pid("etcd").context("the pod does not run")?;
+    for thread in std::fs::read_dir(format!("/proc/{pid}/task"))?.flatten() {
+        // A thread may have exited since it was listed.
+        let children = std::fs::read_to_string(thread.path().join("children")).unwrap_or_default();
+        ensure!(children.trim().is_empty(), "the supervisor has children: {children}");
+    }
+    Ok(())
+}
+
+/// Kills a pod whose manifest was removed, and waits until it is gone. Left alone, an API server would drain its
+/// connections for half a minute.
+pub async fn kill_removed_pod(node: &TestbedNode, pod: &str) -> Result<()> {
+    eventually(&format!("{pod} of {} to be gone", node.name), SERVES, async || {
+        // It may have exited already.
+        let _ = node.kill_pod(pod, Signal::KILL);
+        node.pod_gone(pod, Duration::from_millis(200)).await.map(Some)
+    })
+    .await
+}
+
+/// Stops a pod at once, if it runs.
 async fn stop_now(node: &TestbedNode, pod: &str) -> Result<()> {
-    if !node.path("/etc/kubernetes/manifests").join(format!("{pod}.yaml")).exists() {
+    let manifest = format!("{pod}.yaml");
+    let followed = node.path("/etc/kubernetes/manifests").join(&manifest);
+    if !followed.exists() {
         return Ok(());
     }
-    let kill = async {
-        tokio::time::sleep(Duration::from_millis(300)).await;
-        // It may have ended by itself.
-        let _ = node.kill_pod(pod, Signal::KILL);
-    };
-    let (stopped, ()) = tokio::join!(node.stop_pod(pod), kill);
-    stopped
+    std::fs::rename(followed, node.path(MANIFESTS_OFF).join(manifest))?;
+    kill_removed_pod(node, pod).await
 }

@@ -5,9 +5,9 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use lifeboat_testbed::{Signal, TestbedNode};
+use lifeboat_testbed::TestbedNode;
 
-use crate::masters::TestMasters;
+use crate::masters::{TestMasters, kill_removed_pod};
 
 /// A fenced block of a page.
 #[derive(Debug)]
@@ -88,16 +88,12 @@ pub async fn enter_on_all(masters: &TestMasters, page: &str, mark: &str) -> Resu
     Ok(())
 }
 
-/// Types the step that stops a control plane, and waits until it has; `etcd` is what its pod is called. An API server
-/// would drain its connections for half a minute.
+/// Types the step that stops a control plane, and waits until it has; `etcd` is what its pod is called.
 pub async fn stop_by(masters: &TestMasters, page: &str, etcd: &str) -> Result<()> {
     enter_on_all(masters, page, "stop, every master").await?;
     for node in masters.nodes() {
         for pod in ["kube-apiserver", "kube-controller-manager", "kube-scheduler"] {
-            // Once its own way of ending has begun.
-            tokio::time::sleep(Duration::from_millis(200)).await;
-            let _ = node.kill_pod(pod, Signal::KILL);
-            node.pod_gone(pod, Duration::from_secs(40)).await?;
+            kill_removed_pod(node, pod).await?;
         }
         node.pod_gone(etcd, Duration::from_secs(40)).await?;
     }

@@ -91,10 +91,20 @@ impl<'m> HostRestores<'m> {
         let plan = self.start(node, &[more, &["-o", "json"]].concat()).await?.done()?.json()?;
         let code = plan["approvalCode"].as_str().context("no code")?;
         let said = self.start(node, &[more, &["--approve", code, "--detach"]].concat()).await?.done()?;
-        let word = |before: &str| said.out.split(before).nth(1).and_then(|rest| rest.split_whitespace().next());
-        let id = word("restore ").with_context(|| said.out.clone())?.to_owned();
-        let code = word("--code ").with_context(|| said.out.clone())?.to_owned();
+        let code = said.out.split("--code ").nth(1).and_then(|rest| rest.split_whitespace().next());
+        let code = code.with_context(|| said.out.clone())?.to_owned();
+        let id = self.newest(node).await?;
+        ensure!(said.out.contains(&id), "{id} is not shown: {}", said.out);
         Ok(OrderedRestore { plan, id, code })
+    }
+
+    /// The ID of the restore that was requested last, of those that a node knows.
+    async fn newest(&self, node: &TestbedNode) -> Result<String> {
+        let all = self.lifeboat(node, &["restore", "status", "-o", "json"]).await?.done()?.json()?;
+        let time = |status: &&Value| status["time"].as_str().and_then(|time| time.parse::<jiff::Timestamp>().ok());
+        // Of two with the same time, the one that is listed first.
+        let newest = all.as_array().into_iter().flatten().rev().max_by_key(time);
+        newest.and_then(|status| status["restoreId"].as_str()).map(str::to_owned).with_context(|| format!("{all:#}"))
     }
 
     /// Orders it on the first master, and has all others join.

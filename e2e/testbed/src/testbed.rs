@@ -217,6 +217,12 @@ impl Testbed {
         &self.s3
     }
 
+    /// What it was started with.
+    #[must_use]
+    pub const fn options(&self) -> &TestbedOptions {
+        &self.options
+    }
+
     /// The programs in use.
     #[must_use]
     pub const fn binaries(&self) -> &Binaries {

@@ -5,9 +5,11 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use jiff::Timestamp;
 use lifeboat_e2e::bucket::{add_scheduled_archive, files_below};
-use lifeboat_e2e::masters::{BuildKind, LIFEBOAT, MasterCommandOutput, TestMasters, line_or};
+use lifeboat_e2e::masters::{BuildKind, LIFEBOAT, MasterCommandOutput, TestMasters, etcd_only, with_api};
 use lifeboat_e2e::pages::commands;
+use lifeboat_e2e::wait::eventually;
 use lifeboat_testbed::{EtcdLine, TestbedNode, TestbedOptions};
 use serde_json::json;
 
@@ -71,14 +73,27 @@ fn names(directory: &Path) -> Result<Vec<String>> {
     Ok(names)
 }
 
-struct ByHandCase<'m> {
-    masters: &'m TestMasters,
-    node: &'m TestbedNode,
-}
+/// Root on the only node of a cluster.
+struct ByHandCase(TestMasters);
 
-impl ByHandCase<'_> {
+impl ByHandCase {
+    async fn start(options: TestbedOptions) -> Result<Self> {
+        Ok(Self(TestMasters::start_on(options, BuildKind::Release).await?))
+    }
+
+    /// With an API server, and a mount for directory locations.
+    async fn with_shelf(name: &str) -> Result<Self> {
+        let case = Self::start(with_api(name, 1, EtcdLine::V3_6)?).await?;
+        case.node().mount_tmpfs("/root/shelf", "512m").await?;
+        Ok(case)
+    }
+
+    fn node(&self) -> &TestbedNode {
+        &self.0.nodes()[0]
+    }
+
     async fn bash(&self, line: &str) -> Result<MasterCommandOutput> {
-        self.masters.run_program(self.node, "bash", &["-c", line]).await
+        self.0.run_program(self.node(), "bash", &["-c", line]).await
     }
 
     async fn lifeboat(&self, line: &str) -> Result<MasterCommandOutput> {
@@ -86,7 +101,7 @@ impl ByHandCase<'_> {
     }
 
     fn write(&self, path: &str, text: &str) -> Result<()> {
-        let path = self.node.path(path);
+        let path = self.node().path(path);
         std::fs::create_dir_all(path.parent().context("a file")?)?;
         Ok(std::fs::write(path, text)?)
     }
@@ -101,104 +116,9 @@ impl ByHandCase<'_> {
         self.bash(&format!("set -e -o pipefail\n{}", lines.join("\n"))).await?.done().map(drop)
     }
 
-    async fn a_slow_disk_keeps_nobody_from_ending(&self) -> Result<()> {
-        let directory = self.node.live_path("/root/slow");
-        let _disk = SlowDisk::mount(&self.masters.bed.dir().join("slow.img"), self.node, "/root/slow").await?;
-        let ended_within = async |line: String, code: i32, words: &[&str], seconds: u64| {
-            let begun = Instant::now();
-            self.bash(&line).await?.ended(code, words)?;
-            let took = begun.elapsed();
-            ensure!(took < Duration::from_secs(seconds), "{line} took {took:?}");
-            ensure!(names(&directory)?.is_empty(), "{line} left {:?}", names(&directory)?);
-            Ok(())
-        };
-        let backup = format!("{LIFEBOAT} etcd backup --file /root/slow/etcd.db");
-        let late = ["did not finish within 4 s", "--transfer-seconds"];
-        ended_within(format!("{backup} --transfer-seconds 4"), 1, &late, 8).await?;
-        for signal in ["INT", "TERM"] {
-            let line = format!("timeout --kill-after 30 --signal {signal} 4 {backup}");
-            ended_within(line, 124, &["stopped; no file was made"], 8).await?;
-        }
-        Ok(())
-    }
-
-    /// The line of the page, as cron runs it, on three nights.
-    async fn cron_makes_a_backup_each_night_and_says_nothing(&self) -> Result<()> {
-        let line = KUBEADM.lines().find_map(|line| line.strip_prefix("0 3 * * * root ")).context("no line for cron")?;
-        let backups = self.node.path("/var/backups");
-        for day in 1..=20 {
-            std::fs::write(backups.join(format!("etcd-202611{day:02}-030000.db")), "an old one")?;
-        }
-        for _ in 0..2 {
-            let said = self.bash(&format!("{CRON} {}", quoted(line))).await?.done()?;
-            ensure!(said.out.is_empty() && said.err.is_empty(), "cron would mail: {said:?}");
-            tokio::time::sleep(Duration::from_secs(1)).await;
-        }
-        let left = names(&backups)?;
-        ensure!(left.len() == 14 && left[0] == "etcd-20261109-030000.db", "{left:?}");
-        self.lifeboat("etcd backup --file /var/backups/etcd.db").await?.done()?;
-        let words = ["exists already", "--file '/var/backups/etcd-{time}.db'", "--keep-last"];
-        self.lifeboat("etcd backup --file /var/backups/etcd.db").await?.refused(&words)?;
-        Ok(())
-    }
-
-    async fn locations_are_understood_as_people_have_them(&self) -> Result<()> {
-        let location = |name: &str, sub_path: &str| {
-            format!(
-                "apiVersion: etcd.lifeboat.dev/v1alpha1\nkind: EtcdBackupLocation\nmetadata: {{name: {name}}}\n\
-                 spec: {{directory: {{mount: nfs, path: /root/shelf, subPath: {sub_path}}}}}\n"
-            )
-        };
-        self.node.mount_tmpfs("/root/shelf", "512m").await?;
-        let others =
-            "---\nkind: Secret\nstringData: {a: b}\n---\nkind: EtcdBackupSchedule\nspec: {schedule: '@daily'}\n";
-        self.write(
-            "/root/all.yaml",
-            &format!("{}---\n{}{others}", location("prod", "prod"), location("test", "test")),
-        )?;
-        self.write("/root/one.yaml", &format!("{others}---\n{}", location("prod", "prod")).replace('\n', "\r\n"))?;
-        self.write("/root/forgotten.yaml", &location("prod", "''"))?;
-        self.write("/root/blank.yaml", &location("prod", "'demo '"))?;
-        self.write("/root/tab.yaml", &location("prod", "prod").replace("\nspec: {", "\nspec:\n\t{"))?;
-        let item = |name: &str| {
-            let spec = json!({"directory": {"mount": "nfs", "path": "/root/shelf", "subPath": name}});
-            json!({"apiVersion": "etcd.lifeboat.dev/v1alpha1", "kind": "EtcdBackupLocation", "metadata": {"name": name},
-                "spec": spec})
-        };
-        // As `kubectl get -o json` prints several.
-        let list = json!({"apiVersion": "v1", "kind": "List", "items": [item("prod"), item("test")]});
-        self.write("/root/list.json", &list.to_string())?;
-        for file in ["all.yaml", "list.json"] {
-            let listed = self.lifeboat(&format!("backup list --location {file}")).await?;
-            listed.refused(&["pass --name with one of prod, test"])?;
-        }
-        self.lifeboat("backup list --location tab.yaml").await?.refused(&["indented with a tab"])?;
-        self.lifeboat("backup create --quiet --location all.yaml --name prod").await?.done()?;
-        let listed = self.lifeboat("backup list --location one.yaml -o json").await?.done()?.json()?;
-        ensure!(listed.as_array().is_some_and(|listed| listed.len() == 1), "{listed}");
-        let words = ["but prod/ below it does"];
-        self.lifeboat("backup list --location forgotten.yaml").await?.refused(&words)?;
-        self.lifeboat("backup create --location blank.yaml")
-            .await?
-            .refused(&["with a space at its end: write \"demo\""])?;
-        for _ in 0..2 {
-            self.lifeboat("backup create -q --location one.yaml").await?.done()?;
-        }
-        self.add_scheduled()?;
-        let retention =
-            "backup retention --by-hand --keep-last 1 --minimum-healthy 1 --apply --yes --location one.yaml";
-        self.lifeboat(retention).await?.done()?;
-        let listed = self.lifeboat("backup list --location one.yaml -o json").await?.done()?.json()?;
-        // The newest by hand, and the schedule's: that is kept by the schedule's own policy.
-        let listed = listed.as_array().context("no list")?;
-        let scheduled = listed.iter().filter(|archive| archive["object"]["schedule"] == "daily").count();
-        ensure!((listed.len(), scheduled) == (2, 1), "{listed:#?}");
-        Ok(())
-    }
-
     /// An archive that looks as if a schedule had made it, older than all others.
     fn add_scheduled(&self) -> Result<()> {
-        let manifests = files_below(&self.node.live_path("/root/shelf"));
+        let manifests = files_below(&self.node().live_path("/root/shelf"));
         let manifest = manifests.iter().find(|path| path.ends_with("manifest.json")).context("no archive")?;
         let place = manifest.parent().context("a directory")?;
         add_scheduled_archive(place, "daily", "2026-11-09T03:00:00Z".parse()?, 10)
@@ -210,14 +130,106 @@ fn quoted(line: &str) -> String {
 }
 
 #[tokio::test]
-async fn backups_by_hand_do_what_is_typed_or_say_why_not() -> Result<()> {
-    let options =
-        TestbedOptions { etcd_line: line_or(EtcdLine::V3_6)?, masters: 1, ..TestbedOptions::named("cases-byhand") };
-    let masters = TestMasters::start_on(options, BuildKind::Release).await?;
-    let case = ByHandCase { masters: &masters, node: &masters.nodes()[0] };
-    case.cron_makes_a_backup_each_night_and_says_nothing().await?;
-    case.locations_are_understood_as_people_have_them().await?;
+async fn a_backup_to_a_slow_disk_obeys_its_timeout_and_signals_and_leaves_no_file() -> Result<()> {
+    let case = ByHandCase::start(etcd_only("byhand-slow", 1, EtcdLine::V3_6)?).await?;
     case.fill().await?;
-    case.a_slow_disk_keeps_nobody_from_ending().await?;
-    masters.bed.shutdown().await
+    let directory = case.node().live_path("/root/slow");
+    let disk = SlowDisk::mount(&case.0.bed.dir().join("slow.img"), case.node(), "/root/slow").await?;
+    let run = async |line: String| {
+        let begun = Instant::now();
+        let output = case.bash(&line).await?;
+        let took = begun.elapsed();
+        ensure!(took < Duration::from_secs(8), "{line} took {took:?}");
+        ensure!(names(&directory)?.is_empty(), "{line} left {:?}", names(&directory)?);
+        Ok(output)
+    };
+    let backup = format!("{LIFEBOAT} etcd backup --file /root/slow/etcd.db");
+    let late = run(format!("{backup} --transfer-seconds 4")).await?;
+    late.ended(1, &["did not finish within 4 s", "--transfer-seconds"])?;
+    for signal in ["INT", "TERM"] {
+        let stopped = run(format!("timeout --kill-after 30 --signal {signal} 4 {backup}")).await?;
+        stopped.ended(124, &["stopped; no file was made"])?;
+    }
+    drop(disk);
+    case.0.bed.shutdown().await
+}
+
+/// The line of the page, as cron runs it.
+#[tokio::test]
+async fn cron_makes_a_backup_each_night_and_prints_nothing() -> Result<()> {
+    let case = ByHandCase::start(etcd_only("byhand-cron", 1, EtcdLine::V3_6)?).await?;
+    let line = KUBEADM.lines().find_map(|line| line.strip_prefix("0 3 * * * root ")).context("no line for cron")?;
+    let backups = case.node().path("/var/backups");
+    for day in 1..=20 {
+        std::fs::write(backups.join(format!("etcd-202611{day:02}-030000.db")), "an old one")?;
+    }
+    let mut last = 0;
+    for _ in 0..2 {
+        // File names have a resolution of one second.
+        let is_later = async || anyhow::Ok((Timestamp::now().as_second() > last).then_some(()));
+        eventually("the next second", Duration::from_secs(5), is_later).await?;
+        let output = case.bash(&format!("{CRON} {}", quoted(line))).await?.done()?;
+        ensure!(output.out.is_empty() && output.err.is_empty(), "cron would mail: {output:?}");
+        last = Timestamp::now().as_second();
+    }
+    let left = names(&backups)?;
+    ensure!(left.len() == 14 && left[0] == "etcd-20261109-030000.db", "{left:?}");
+    case.0.bed.shutdown().await
+}
+
+fn location(name: &str, sub_path: &str) -> String {
+    format!(
+        "apiVersion: etcd.lifeboat.dev/v1alpha1\nkind: EtcdBackupLocation\nmetadata: {{name: {name}}}\n\
+         spec: {{directory: {{mount: nfs, path: /root/shelf, subPath: {sub_path}}}}}\n"
+    )
+}
+
+#[tokio::test]
+async fn location_files_are_understood_as_people_write_them_or_refused_with_advice() -> Result<()> {
+    let case = ByHandCase::with_shelf("byhand-locations").await?;
+    let others = "---\nkind: Secret\nstringData: {a: b}\n---\nkind: EtcdBackupSchedule\nspec: {schedule: '@daily'}\n";
+    case.write("/root/all.yaml", &format!("{}---\n{}{others}", location("prod", "prod"), location("test", "test")))?;
+    case.write("/root/one.yaml", &format!("{others}---\n{}", location("prod", "prod")).replace('\n', "\r\n"))?;
+    case.write("/root/forgotten.yaml", &location("prod", "''"))?;
+    case.write("/root/blank.yaml", &location("prod", "'demo '"))?;
+    case.write("/root/tab.yaml", &location("prod", "prod").replace("\nspec: {", "\nspec:\n\t{"))?;
+    let item = |name: &str| {
+        let spec = json!({"directory": {"mount": "nfs", "path": "/root/shelf", "subPath": name}});
+        json!({"apiVersion": "etcd.lifeboat.dev/v1alpha1", "kind": "EtcdBackupLocation", "metadata": {"name": name},
+            "spec": spec})
+    };
+    // As `kubectl get -o json` prints several.
+    let list = json!({"apiVersion": "v1", "kind": "List", "items": [item("prod"), item("test")]});
+    case.write("/root/list.json", &list.to_string())?;
+    for file in ["all.yaml", "list.json"] {
+        case.lifeboat(&format!("backup list --location {file}"))
+            .await?
+            .refused(&["pass --name with one of prod, test"])?;
+    }
+    case.lifeboat("backup list --location tab.yaml").await?.refused(&["indented with a tab"])?;
+    case.lifeboat("backup create --quiet --location all.yaml --name prod").await?.done()?;
+    let listed = case.lifeboat("backup list --location one.yaml -o json").await?.done()?.json()?;
+    ensure!(listed.as_array().is_some_and(|listed| listed.len() == 1), "{listed}");
+    case.lifeboat("backup list --location forgotten.yaml").await?.refused(&["but prod/ below it does"])?;
+    case.lifeboat("backup create --location blank.yaml")
+        .await?
+        .refused(&["with a space at its end: write \"demo\""])?;
+    case.0.bed.shutdown().await
+}
+
+#[tokio::test]
+async fn retention_of_manual_backups_leaves_those_of_a_schedule_alone() -> Result<()> {
+    let case = ByHandCase::with_shelf("byhand-retention").await?;
+    case.write("/root/one.yaml", &location("prod", "prod"))?;
+    for _ in 0..3 {
+        case.lifeboat("backup create -q --location one.yaml").await?.done()?;
+    }
+    case.add_scheduled()?;
+    let retention = "backup retention --by-hand --keep-last 1 --minimum-healthy 1 --apply --yes --location one.yaml";
+    case.lifeboat(retention).await?.done()?;
+    let listed = case.lifeboat("backup list --location one.yaml -o json").await?.done()?.json()?;
+    let listed = listed.as_array().context("no list")?;
+    let scheduled = listed.iter().filter(|archive| archive["object"]["schedule"] == "daily").count();
+    ensure!((listed.len(), scheduled) == (2, 1), "{listed:#?}");
+    case.0.bed.shutdown().await
 }

@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use lifeboat_e2e::masters::{BuildKind, TestMasters, line_or};
+use lifeboat_e2e::masters::{BuildKind, TestMasters, kill_removed_pod, with_api};
 use lifeboat_e2e::pages::{commands, type_commands};
-use lifeboat_testbed::{EtcdLine, Signal, TestbedOptions};
+use lifeboat_testbed::{EtcdLine, TestbedOptions};
 
 const PAGE: &str = include_str!("../../../docs/how-to/restore-all-masters.md");
 const KUBEADM: &str = include_str!("../../../docs/how-to/kubeadm-by-hand.md");
@@ -15,7 +15,7 @@ const SERVES: Duration = Duration::from_secs(120);
 #[tokio::test]
 async fn the_last_master_goes_on_with_all_that_it_holds() -> Result<()> {
     let options =
-        TestbedOptions { etcd_line: line_or(EtcdLine::V3_6)?, scheduler: true, ..TestbedOptions::named("last-master") };
+        TestbedOptions { controller_manager: true, scheduler: true, ..with_api("last-master", 3, EtcdLine::V3_6)? };
     let masters = TestMasters::start_on(options, BuildKind::Release).await?;
     let [last, others @ ..] = masters.nodes() else { unreachable!("three masters") };
     masters.create("just-made").await?;
@@ -26,9 +26,7 @@ async fn the_last_master_goes_on_with_all_that_it_holds() -> Result<()> {
 
     type_commands(&masters, last, &commands(KUBEADM, "stop, every master")).await?;
     for pod in ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd"] {
-        // An API server would drain its connections for half a minute.
-        let _ = last.kill_pod(pod, Signal::KILL);
-        last.pod_gone(pod, Duration::from_secs(40)).await?;
+        kill_removed_pod(last, pod).await?;
     }
     let mut restore = commands(KUBEADM, "restore, first master");
     let line = restore.first_mut().context("no line")?;
@@ -36,14 +34,11 @@ async fn the_last_master_goes_on_with_all_that_it_holds() -> Result<()> {
         *line += &format!(" --lost {}", node.name);
     }
     type_commands(&masters, last, &restore).await?;
-    for mark in ["start etcd, every master", "ask etcd, one master", "start the rest, every master"] {
-        if mark.starts_with("ask") {
-            last.pod_running("etcd", Duration::from_secs(40)).await?;
-            tokio::time::sleep(Duration::from_secs(5)).await;
-        }
-        let said = type_commands(&masters, last, &commands(KUBEADM, mark)).await?;
-        ensure!(!mark.starts_with("ask") || said.matches("is healthy").count() == 1, "{said}");
-    }
+    type_commands(&masters, last, &commands(KUBEADM, "start etcd, every master")).await?;
+    masters.wait_leader(last).await?;
+    let health = type_commands(&masters, last, &commands(KUBEADM, "ask etcd, one master")).await?;
+    ensure!(health.matches("is healthy").count() == 1, "{health}");
+    type_commands(&masters, last, &commands(KUBEADM, "start the rest, every master")).await?;
     masters.bed.api_ready(SERVES).await?;
     ensure!(masters.created().await? == ["just-made"]);
     masters.bed.shutdown().await

@@ -1,6 +1,5 @@
 //! Masters as people have them: manifests of etcd written by hand and changed over the years, a second etcd for events
-//! beside it. A restore of all puts them back, or it is refused before anything stops. Real etcd with TLS, an API
-//! server on each master, a real S3 server.
+//! beside it. A restore of all puts them back, or it is refused before anything stops.
 
 use crate::restore_matrix::manifests;
 
@@ -8,7 +7,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
-use lifeboat_e2e::masters::{BuildKind, LIFEBOAT, TestMasters, line_or};
+use lifeboat_e2e::masters::{BuildKind, TestMasters, etcd_only, with_api};
 use lifeboat_e2e::restores::{HostRestores, OrderedRestore};
 use lifeboat_testbed::{EtcdLine, TestbedNode, TestbedOptions};
 use serde_json::{Value, json};
@@ -72,49 +71,51 @@ async fn go_back(restore: &HostRestores<'_>) -> Result<()> {
     Ok(())
 }
 
-/// What cannot be done on a master is said while its API serves.
-async fn refused_before_anything_stops(restore: &HostRestores<'_>) -> Result<()> {
-    let masters = restore.masters;
+#[tokio::test]
+async fn a_restore_is_refused_if_etcd_does_not_listen_where_the_api_server_connects() -> Result<()> {
+    let options = TestbedOptions { api_servers: 2, ..with_api("changed-listen", 3, EtcdLine::V3_6)? };
+    let masters = TestMasters::start_on(options, BuildKind::Release).await?;
     let node = &masters.nodes()[1];
-    let manifest = node.path(MANIFESTS).join("etcd.yaml");
-    let before = std::fs::read_to_string(&manifest)?;
+    let restore = HostRestores::back_up(&masters).await?;
+    by_ipv6_loopback(node).await?;
     change(node, "etcd", |text| text.replace("https://[::1]:2379,", "")).await?;
     restore.start(node, &[]).await?.refused(&["add it to --listen-client-urls"])?;
-    change(node, "etcd", |_| before).await?;
-    masters.bed.etcd_healthy(SERVES).await?;
-    let rke2 = "/var/lib/lifeboat/rke2/agent/pod-manifests";
-    std::fs::create_dir_all(node.path(rke2))?;
-    let config = "    - etcd\n    - --config-file=/var/lib/rancher/rke2/server/db/etcd/config\n";
-    let text = std::fs::read_to_string(&manifest)?.replace("    - etcd\n", config);
-    std::fs::write(node.path(rke2).join("etcd.yaml"), text)?;
-    let args = [
-        "etcd",
-        "restore",
-        "--perform",
-        "--file",
-        "/etc/hostname",
-        "--manifest-dir",
-        rke2,
-        "--data-dir",
-        "/var/lib/etcd",
-    ];
-    masters.run_program(node, LIFEBOAT, &args).await?.refused(&["rke2 server --cluster-reset"])?;
-    let rescued = "/root/rescued";
-    std::fs::create_dir_all(node.path(rescued))?;
-    let text = std::fs::read_to_string(&manifest)?.replace("    - etcd\n", "    - etcd\n    - --force-new-cluster\n");
-    std::fs::write(node.path(rescued).join("etcd.yaml"), text)?;
-    let args = ["etcd", "validate", "--manifest-dir", rescued];
-    masters.run_program(node, LIFEBOAT, &args).await?.refused(&["leaves any other members", "Remove that setting"])?;
-    Ok(())
+    masters.bed.shutdown().await
 }
 
-/// Its members are told by a variable: beside the flag that has it join, etcd would end at once.
-async fn joins_again_by_its_supervisor(masters: &TestMasters) -> Result<()> {
+/// Writes a copy of etcd's manifest with another flag into a directory of the node.
+fn copy_manifest_with(node: &TestbedNode, directory: &str, flag: &str) -> Result<()> {
+    let text = std::fs::read_to_string(node.path(MANIFESTS).join("etcd.yaml"))?;
+    std::fs::create_dir_all(node.path(directory))?;
+    let text = text.replace("    - etcd\n", &format!("    - etcd\n    - {flag}\n"));
+    Ok(std::fs::write(node.path(directory).join("etcd.yaml"), text)?)
+}
+
+#[tokio::test]
+async fn manifests_of_rke2_or_with_force_new_cluster_are_refused() -> Result<()> {
+    let masters = TestMasters::start_on(etcd_only("changed-refused", 1, EtcdLine::V3_6)?, BuildKind::Release).await?;
+    let node = &masters.nodes()[0];
+    let rke2 = "/var/lib/lifeboat/rke2/agent/pod-manifests";
+    copy_manifest_with(node, rke2, "--config-file=/var/lib/rancher/rke2/server/db/etcd/config")?;
+    let restore = ["etcd", "restore", "--perform", "--file", "/etc/hostname", "--data-dir", "/var/lib/etcd"];
+    let refusal = masters.run(node, &[&restore[..], &["--manifest-dir", rke2]].concat()).await?;
+    refusal.refused(&["rke2 server --cluster-reset"])?;
+    copy_manifest_with(node, "/root/rescued", "--force-new-cluster")?;
+    let refusal = masters.run(node, &["etcd", "validate", "--manifest-dir", "/root/rescued"]).await?;
+    refusal.refused(&["leaves any other members", "Remove that setting"])?;
+    masters.bed.shutdown().await
+}
+
+/// etcd exits at once if a variable and a flag both set the members, and the supervisor adds that flag.
+#[tokio::test]
+async fn a_member_whose_initial_cluster_is_a_variable_is_reinitialized() -> Result<()> {
+    let masters = TestMasters::start_on(etcd_only("changed-variable", 3, EtcdLine::V3_6)?, BuildKind::Release).await?;
     let node = &masters.nodes()[1];
     change(node, "etcd", |text| {
         let flag = text.lines().find(|line| line.contains("--initial-cluster=")).unwrap_or_default().to_owned();
         let value = flag.split_once("--initial-cluster=").unwrap_or_default().1.to_owned();
         let variable = format!("    env:\n    - name: ETCD_INITIAL_CLUSTER\n      value: {value}\n    image: ");
+        let text = text.replace("https://127.0.0.1:2379", "https://[::1]:2379");
         text.replace(&format!("{flag}\n"), "").replace("    image: ", &variable)
     })
     .await?;
@@ -124,16 +125,16 @@ async fn joins_again_by_its_supervisor(masters: &TestMasters) -> Result<()> {
     masters.bed.etcd_healthy(SERVES).await?;
     let joined = masters.run(node, &["etcd", "reinitialize", "--wait"]).await?.done();
     joined.with_context(|| node.pod_log_tail("etcd"))?;
-    masters.see_equal().await.map(drop)
+    masters.see_equal().await?;
+    masters.bed.shutdown().await
 }
 
 #[tokio::test]
-async fn masters_that_people_changed_go_back_all_the_same() -> Result<()> {
+async fn nodes_with_hand_written_manifests_and_a_second_etcd_are_restored() -> Result<()> {
     let options = TestbedOptions {
-        etcd_line: line_or(EtcdLine::V3_6)?,
         api_servers: 3,
         node_dirs: vec![Path::new(EVENTS).to_owned()],
-        ..TestbedOptions::named("cases-masters")
+        ..with_api("changed-restored", 3, EtcdLine::V3_6)?
     };
     let masters = TestMasters::start_on(options, BuildKind::Release).await?;
     for node in masters.nodes() {
@@ -153,7 +154,6 @@ async fn masters_that_people_changed_go_back_all_the_same() -> Result<()> {
     }
     masters.create("before").await?;
     let restore = HostRestores::back_up(&masters).await?;
-    go_back(&restore).await.context("go back")?;
-    refused_before_anything_stops(&restore).await.context("refusals")?;
-    joins_again_by_its_supervisor(&masters).await.context("joins again")
+    go_back(&restore).await?;
+    masters.bed.shutdown().await
 }

@@ -14,11 +14,12 @@ use lifeboat_e2e::masters::{BuildKind, MANIFESTS_OFF, MasterCommandOutput, TestM
 use lifeboat_e2e::plugin_user::{PluginUser, register_agents};
 use lifeboat_e2e::stock_tools::run;
 use lifeboat_e2e::wait::eventually;
-use lifeboat_testbed::{Binaries, EtcdLine, TestbedNode, TestbedOptions};
+use lifeboat_testbed::{Binaries, EtcdLine, KubeletFront, TestbedNode, TestbedOptions};
 use rand::rngs::SmallRng;
 use rand::{RngCore, SeedableRng};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::process::Child;
 
 const MINUTE: Duration = Duration::from_secs(60);
 const OPENED: &str = "/var/lib/lifeboat/opened";
@@ -66,11 +67,11 @@ impl MasterShell {
     /// Leaves a command running, and returns once a file has something in it.
     async fn begin(&self, line: &str, file: &str) -> Result<MasterCommandOutput> {
         let start = format!("rm -f {file}; setsid {line} > open.log 2>&1 & echo $! > open.pid");
-        self.enter(&format!("{start}; until [ -s {file} ]; do sleep 0.1; done; head -1 open.log")).await
+        self.enter(&format!("{start}; until [ -s {file} ]; do sleep 0.1; done; cat open.log")).await
     }
 
     async fn open(&self, line: &str) -> Result<MasterCommandOutput> {
-        self.begin(line, "open.log").await?.ended(0, &["is open for reading"])
+        self.begin(line, "open.log").await?.ended(0, &["LIFEBOAT_OPENED="])
     }
 
     async fn close(&self, signal: &str) -> Result<()> {
@@ -109,14 +110,27 @@ async fn killed_at_any_step_it_leaves_nothing() -> Result<()> {
             shell.close(signal).await.with_context(|| format!("{signal} at {step}"))?;
         }
     }
+    shell.0.bed.shutdown().await
+}
+
+#[tokio::test]
+async fn a_server_that_is_killed_is_named() -> Result<()> {
+    let shell = MasterShell::start(TestbedOptions::named("open-server-killed")).await?;
+    shell.save().await?;
     for server in ["etcd", "kube-apiserver"] {
         let line = shell.with_fault(server, "kill -KILL $$")?;
         shell.see_failure(&line, 1, &[server, "was killed", "open the backup again"]).await?;
     }
-    // What a power cut left goes with the next opening. That one is of a file with an odd name.
+    shell.0.bed.shutdown().await
+}
+
+#[tokio::test]
+async fn a_file_with_an_odd_name_is_opened_and_leftovers_of_a_power_cut_are_removed() -> Result<()> {
+    let shell = MasterShell::start(TestbedOptions::named("open-leftovers")).await?;
+    shell.save().await?;
     let name = r#"$'--help "\r\n\e[2J'"#;
     shell.enter(&format!("mkdir -p {OPENED}/0badc0de/etcd; cp -- backup.db {name}")).await?.done()?;
-    shell.open(&format!("lifeboat backup open --file={name}")).await?.ended(0, &[r#"--help "\r\n\u{1b}[2J is"#])?;
+    shell.open(&format!("lifeboat backup open --file={name}")).await?.ended(0, &[r#"--help "\r\n\u{1b}[2J"#])?;
     shell.enter(&format!("{READ} get namespaces")).await?.ended(0, &["kube-system"])?;
     shell.close("KILL").await?;
     shell.0.bed.shutdown().await
@@ -140,10 +154,7 @@ async fn a_full_disk_is_named_whenever_it_fills() -> Result<()> {
 /// What `hack/older-kubernetes.sh` fetched.
 fn older_api_servers() -> Result<Vec<PathBuf>> {
     let directory = Binaries::locate(EtcdLine::V3_6)?.root().join("older");
-    let Ok(entries) = std::fs::read_dir(directory) else {
-        println!("older versions of Kubernetes are left out: hack/older-kubernetes.sh fetches them");
-        return Ok(Vec::new());
-    };
+    let entries = std::fs::read_dir(directory).context("no older API servers: run hack/older-kubernetes.sh")?;
     entries.map(|entry| Ok(entry?.path())).collect()
 }
 
@@ -178,21 +189,36 @@ async fn older_and_newer_api_servers_read_a_backup() -> Result<()> {
     Ok(())
 }
 
+/// The alpha feature gates that an API server's help lists.
+async fn alpha_gates(api_server: &Path) -> Result<Vec<String>> {
+    let help = run(api_server, &["--help"]).await?;
+    let gates = help.lines().filter_map(|line| line.trim().strip_prefix("kube:")?.split_once("=true|false (ALPHA"));
+    Ok(gates.map(|(gate, _)| gate.to_owned()).collect())
+}
+
 #[tokio::test]
-async fn what_another_version_does_not_know_is_named() -> Result<()> {
-    // New in Kubernetes 1.35.
-    let api_server_args = vec![("feature-gates".to_owned(), "GenericWorkload=false".to_owned())];
-    let shell = MasterShell::start(TestbedOptions { api_server_args, ..TestbedOptions::named("open-unknown") }).await?;
+async fn a_feature_gate_that_an_older_api_server_does_not_know_is_named() -> Result<()> {
+    let older = older_api_servers()?.into_iter().min().context("no older API server")?;
+    let known = run(&older, &["--help"]).await?;
+    let gates = alpha_gates(&Binaries::locate(EtcdLine::V3_6)?.program("kube-apiserver")).await?;
+    let gate = gates.iter().find(|gate| !known.contains(*gate)).context("the older API server knows every gate")?;
+    let api_server_args = vec![("feature-gates".to_owned(), format!("{gate}=false"))];
+    let shell = MasterShell::start(TestbedOptions { api_server_args, ..TestbedOptions::named("open-gate") }).await?;
+    shell.save().await?;
+    let line = format!("{OPEN} --kube-apiserver {}", older.display());
+    shell.see_failure(&line, 1, &[gate, "on a host where none runs"]).await?;
+    shell.0.bed.shutdown().await
+}
+
+#[tokio::test]
+async fn an_object_of_an_api_version_that_was_removed_is_named() -> Result<()> {
+    let shell = MasterShell::start(TestbedOptions::named("open-unknown")).await?;
     let (mut etcd, key) = (connect(shell.node()).await?, "/registry/flowschemas/old");
     let version = "flowcontrol.apiserver.k8s.io/v1alpha1";
     let removed = json!({"apiVersion": version, "kind": "FlowSchema", "metadata": {"name": "old"}});
     etcd.put(key, removed.to_string(), None).await?;
     shell.save().await?;
     etcd.delete(key, None).await?;
-    for older in older_api_servers()? {
-        let line = format!("{OPEN} --kube-apiserver {}", older.display());
-        shell.see_failure(&line, 1, &["GenericWorkload", "on a host where none runs"]).await?;
-    }
     shell.see_failure(OPEN, 1, &[&format!("FlowSchema stored as {version}"), "--kube-apiserver"]).await?;
     shell.0.bed.shutdown().await
 }
@@ -258,15 +284,35 @@ async fn back_up_plain_and_sealed(cluster: &TestCluster) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
-async fn an_agent_opens_what_is_whole_for_whoever_has_the_key() -> Result<()> {
+/// One node whose agent may open the backups of [`back_up_plain_and_sealed`], which hold [`odd_objects`].
+async fn start_agent(name: &str) -> Result<(TestCluster, Vec<KubeletFront>)> {
     let bed = TestbedOptions { masters: 1, ..TestbedOptions::default() };
-    let cluster = TestCluster::start(ClusterSetup { restores: true, bed, ..ClusterSetup::named("open-agent") }).await?;
-    let _kubelets = register_agents(&cluster).await?;
-    let (node, admin) = (&cluster.bed.nodes()[0], PluginUser::new(&cluster, cluster.bed.kubeconfig())?);
+    let cluster = TestCluster::start(ClusterSetup { restores: true, bed, ..ClusterSetup::named(name) }).await?;
+    let kubelets = register_agents(&cluster).await?;
     cluster.bed.kubectl(&["create", "namespace", "shop"]).await?;
     cluster.bed.kubectl_with_input(&["-n", "shop", "create", "-f", "-"], &odd_objects(ODD_TEXT).to_string()).await?;
     back_up_plain_and_sealed(&cluster).await?;
+    Ok((cluster, kubelets))
+}
+
+/// Opens the encrypted backup. Returns the command, which continues to run, and the kubeconfig that it wrote.
+async fn open_sealed(admin: &PluginUser<'_>) -> Result<(Child, String)> {
+    let mut open = admin.command(&["lifeboat", "open", "sealed", "--identity", "mine.txt"]);
+    let mut open = open.stdout(Stdio::piped()).spawn()?;
+    let mut lines = BufReader::new(open.stdout.as_mut().context("no output")?).lines();
+    loop {
+        let line = lines.next_line().await?.context("it was not opened")?;
+        if let Some((_, path)) = line.split_once("LIFEBOAT_OPENED=") {
+            drop(lines);
+            return Ok((open, path.to_owned()));
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_agent_opens_no_backup_without_its_key_and_no_damaged_one() -> Result<()> {
+    let (cluster, _kubelets) = start_agent("open-refused").await?;
+    let admin = PluginUser::new(&cluster, cluster.bed.kubeconfig())?;
     admin.lifeboat("open sealed", 1, &["--identity"]).await?;
     admin.lifeboat("open sealed --identity other.txt", 1, &["none of the keys"]).await?;
     std::fs::write(cluster.bed.dir().join("notes.txt"), "no key\n")?;
@@ -274,17 +320,23 @@ async fn an_agent_opens_what_is_whole_for_whoever_has_the_key() -> Result<()> {
     for name in ["plain", "sealed"] {
         a_damaged_archive_is_refused(&cluster, &admin, name).await?;
     }
+    cluster.shutdown().await
+}
 
-    let mut open = admin.command(&["lifeboat", "open", "sealed", "--identity", "mine.txt"]);
-    let mut open = open.stdout(Stdio::piped()).spawn()?;
-    let mut lines = BufReader::new(open.stdout.take().context("no output")?).lines();
-    let kubeconfig = loop {
-        let line = lines.next_line().await?.context("it was not opened")?;
-        if let Some((_, path)) = line.split_once("LIFEBOAT_OPENED=") {
-            break path.to_owned();
-        }
-    };
+#[tokio::test]
+async fn control_characters_in_a_backup_are_recovered_but_never_printed() -> Result<()> {
+    let (cluster, _kubelets) = start_agent("open-odd").await?;
+    let admin = PluginUser::new(&cluster, cluster.bed.kubeconfig())?;
+    let (_open, kubeconfig) = open_sealed(&admin).await?;
     odd_text_stays_text(&cluster, &admin, &kubeconfig).await?;
+    cluster.shutdown().await
+}
+
+#[tokio::test]
+async fn an_agent_stores_no_key_and_leaves_nothing_when_it_is_killed() -> Result<()> {
+    let (cluster, _kubelets) = start_agent("open-agent").await?;
+    let (node, admin) = (&cluster.bed.nodes()[0], PluginUser::new(&cluster, cluster.bed.kubeconfig())?);
+    let (mut open, kubeconfig) = open_sealed(&admin).await?;
     let agent = &cluster.agents[&node.name];
     let identity = std::fs::read_to_string(cluster.bed.dir().join("mine.txt"))?;
     let mut search = node.command("grep");

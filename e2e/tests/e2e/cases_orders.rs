@@ -9,7 +9,7 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, ResourceExt};
 use lifeboat_e2e::api::admin_client;
-use lifeboat_e2e::masters::{BuildKind, MANIFESTS_OFF, TestMasters, VOLUME, line_or};
+use lifeboat_e2e::masters::{BuildKind, MANIFESTS_OFF, TestMasters, VOLUME, etcd_only, with_api};
 use lifeboat_e2e::pages::type_commands;
 use lifeboat_testbed::{EtcdLine, TestbedNode};
 use tokio::sync::mpsc;
@@ -36,14 +36,16 @@ async fn restore_all(masters: &TestMasters, flags: &str) -> Result<String> {
     let [first, others @ ..] = masters.nodes() else { unreachable!("three masters") };
     let command = format!("lifeboat etcd restore --manifest-dir {MANIFESTS_OFF} --perform {flags} --file={}", quoted());
     let said = type_commands(masters, first, &[format!("cd '{DIRECTORY}'"), command]).await?;
-    let printed = said.lines().find(|line| line.starts_with("  lifeboat etcd restore --file")).context("no command")?;
-    let code = said.lines().find(|line| line.starts_with("order ")).context("no code")?;
+    let is_command = |line: &&str| line.trim_start().starts_with("lifeboat etcd restore --file");
+    let printed = said.lines().find(is_command).context("no command")?;
+    let code = masters.restore_code(first, &["--manifest-dir", MANIFESTS_OFF]).await?;
+    ensure!(said.contains(&code), "{code} is not shown: {said}");
     for node in others {
         std::fs::copy(file(first, ".order"), file(node, ".order"))?;
         let said = type_commands(masters, node, &[printed.to_owned()]).await?;
-        ensure!(said.contains(code), "{code} is not shown by {}: {said}", node.name);
+        ensure!(said.contains(&code), "{code} is not shown by {}: {said}", node.name);
     }
-    Ok(code.to_owned())
+    Ok(code)
 }
 
 /// The file's name as people type it.
@@ -57,7 +59,7 @@ fn file(node: &TestbedNode, kind: &str) -> std::path::PathBuf {
 
 #[tokio::test]
 async fn what_is_printed_on_the_first_master_restores_the_others_and_a_second_order_all_of_them() -> Result<()> {
-    let masters = TestMasters::start("orders", line_or(EtcdLine::V3_5)?, BuildKind::Release).await?;
+    let masters = TestMasters::start_on(etcd_only("orders", 3, EtcdLine::V3_5)?, BuildKind::Release).await?;
     let first = &masters.nodes()[0];
     masters.create("before").await?;
     back_up_to_all(&masters).await?;
@@ -75,7 +77,6 @@ async fn what_is_printed_on_the_first_master_restores_the_others_and_a_second_or
     let new = restore_all(&masters, "--replace-order").await?;
     ensure!(new != old, "{new} once more");
     masters.start_etcd().await?;
-    masters.start_api().await?;
     ensure!(masters.created().await? == ["before"]);
     masters.see_equal().await?;
     masters.bed.shutdown().await
@@ -111,7 +112,7 @@ async fn wait_for_revision_of(watched: &mut mpsc::UnboundedReceiver<ConfigMap>, 
 /// No agent runs and the databases are damaged, so only `restore-result` knows where the first restore went on from.
 #[tokio::test]
 async fn a_watcher_sees_no_revision_twice_when_one_file_is_restored_twice() -> Result<()> {
-    let masters = TestMasters::start("twice", line_or(EtcdLine::V3_5)?, BuildKind::Release).await?;
+    let masters = TestMasters::start_on(with_api("twice", 2, EtcdLine::V3_5)?, BuildKind::Release).await?;
     let mut watched = watch_config_maps(&masters).await?;
     back_up_to_all(&masters).await?;
     masters.create("at-first").await?;

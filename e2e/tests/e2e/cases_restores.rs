@@ -1,15 +1,20 @@
-//! Restores of all masters asked for again by the same words, and safety backups that are refused: real etcd, an API
-//! server on each master, a real S3 server.
+//! Restores of all masters asked for again by the same words, and safety backups that are refused.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use lifeboat_e2e::bucket::files_below;
-use lifeboat_e2e::masters::{BuildKind, LIFEBOAT, TestMasters, line_or};
+use lifeboat_e2e::masters::{BuildKind, LIFEBOAT, TestMasters, with_api};
 use lifeboat_e2e::restores::{ENDS, HostRestores, LOCATION, OrderedRestore};
-use lifeboat_testbed::{EtcdLine, TestbedNode, TestbedOptions};
+use lifeboat_testbed::{EtcdLine, TestbedNode};
 use serde_json::Value;
+
+async fn start(name: &str, nodes: usize) -> Result<TestMasters> {
+    let masters = TestMasters::start_on(with_api(name, nodes, EtcdLine::V3_6)?, BuildKind::Release).await?;
+    masters.create("before").await?;
+    Ok(masters)
+}
 
 /// Files of this name below a directory.
 fn find(dir: &Path, name: &str) -> Vec<PathBuf> {
@@ -28,21 +33,26 @@ fn rewrite(file: &Path, text: &str) -> Result<()> {
 }
 
 /// Only the master that made the backups may write beside them, and another one says so before anything is ordered.
-async fn refused_in_the_plan(restore: &HostRestores<'_>) -> Result<()> {
-    let second = &restore.masters.nodes()[1];
+#[tokio::test]
+async fn the_plan_is_blocked_on_a_node_that_may_not_write_the_safety_backup() -> Result<()> {
+    let masters = start("safety-blocked", 2).await?;
+    let restore = HostRestores::back_up(&masters).await?;
+    let second = &masters.nodes()[1];
     restore.start(second, &[]).await?.refused(&["safety backup", "owner.json", "--join-owners"])?;
     restore.start(second, &["--safety", "skipped"]).await?.done()?;
-    ensure!(find(&bucket(restore.masters), "order.json").is_empty(), "something was ordered");
-    Ok(())
+    ensure!(find(&bucket(&masters), "order.json").is_empty(), "something was ordered");
+    masters.bed.shutdown().await
 }
 
 /// What is refused only once all have staged ends the restore at once, and every master says why.
-async fn refused_later(restore: &HostRestores<'_>) -> Result<()> {
-    let masters = restore.masters;
+#[tokio::test]
+async fn a_safety_backup_that_is_refused_after_staging_ends_the_restore_at_once() -> Result<()> {
+    let masters = start("safety-refused", 3).await?;
+    let restore = HostRestores::back_up(&masters).await?;
     let [first, others @ ..] = masters.nodes() else { unreachable!("three masters") };
     let before = masters.see_equal().await?;
     let OrderedRestore { id, code, .. } = restore.order(first, &[]).await?;
-    let owner = find(&bucket(masters), "owner.json").pop().context("no owner.json")?;
+    let owner = find(&bucket(&masters), "owner.json").pop().context("no owner.json")?;
     let text = std::fs::read_to_string(&owner)?;
     let document: Value = serde_json::from_str(&text)?;
     let host = document["payload"]["hosts"][0].as_str().context("no host")?;
@@ -61,32 +71,29 @@ async fn refused_later(restore: &HostRestores<'_>) -> Result<()> {
         ensure!(standing["why"].as_str().is_some_and(|why| why.contains("owner.json")), "{standing:#}");
     }
     ensure!(masters.see_equal().await? == before, "another cluster");
-    rewrite(&owner, &text)
+    masters.bed.shutdown().await
 }
 
 /// The same command after a restore means the same backup, not what that restore saved of the state that it replaced.
-async fn asked_again(restore: &HostRestores<'_>) -> Result<()> {
-    let masters = restore.masters;
-    let [first, others @ ..] = masters.nodes() else { unreachable!("three masters") };
+#[tokio::test]
+async fn latest_never_means_the_safety_backup_of_the_last_restore() -> Result<()> {
+    let masters = start("safety-latest", 1).await?;
+    let restore = HostRestores::back_up(&masters).await?;
     masters.create("unwanted").await?;
-    let OrderedRestore { id, code, .. } = restore.order(first, &[]).await?;
-    for node in others {
-        restore.join(node, &code).await?.done()?;
-    }
-    let all: Vec<&TestbedNode> = masters.nodes().iter().collect();
-    ensure!(restore.wait_ended(&all, &id, ENDS).await?.0 == "Committed");
+    let id = restore.order_on_all(&[]).await?.id;
+    restore.see_ended(&id, "Committed").await?;
     masters.bed.api_ready(Duration::from_secs(60)).await?;
     ensure!(masters.created().await? == ["before"], "{:?}", masters.created().await?);
-    let saved = see_latest(restore).await?;
+    let saved = see_latest(&restore).await?;
     // Version 0.1 gave it another name.
-    let manifests = find(&bucket(masters), "manifest.json");
+    let manifests = find(&bucket(&masters), "manifest.json");
     let manifest = manifests.iter().find(|path| path.to_string_lossy().contains(&saved)).context("no manifest")?;
     let text = std::fs::read_to_string(manifest)?;
     let of_before = text.replace("\"safety-", "\"by-hand-").replace("\"backoffLimit\":0", "\"backoffLimit\":3");
     ensure!(text != of_before && !of_before.contains("\"backoffLimit\":0"), "{text}");
     rewrite(manifest, &of_before)?;
-    ensure!(see_latest(restore).await? == saved);
-    Ok(())
+    ensure!(see_latest(&restore).await? == saved);
+    masters.bed.shutdown().await
 }
 
 /// Sees what `--latest` means, and the safety backup marked; gives the id of that one.
@@ -105,17 +112,4 @@ async fn see_latest(restore: &HostRestores<'_>) -> Result<String> {
     let table = run(&["backup", "list", "--location", LOCATION]).await?.out;
     ensure!(table.lines().any(|line| line.contains(id) && line.contains("safety backup")), "{table}");
     Ok(id.to_owned())
-}
-
-#[tokio::test]
-async fn a_restore_is_refused_early_and_asked_for_again() -> Result<()> {
-    let line = line_or(EtcdLine::V3_6)?;
-    let options = TestbedOptions { etcd_line: line, api_servers: 3, ..TestbedOptions::named("cases-restores") };
-    let masters = TestMasters::start_on(options, BuildKind::Release).await?;
-    masters.create("before").await?;
-    let restore = HostRestores::back_up(&masters).await?;
-    refused_in_the_plan(&restore).await.context("refused in the plan")?;
-    refused_later(&restore).await.context("refused later")?;
-    asked_again(&restore).await.context("asked again")?;
-    Ok(())
 }

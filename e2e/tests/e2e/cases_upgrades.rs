@@ -1,10 +1,12 @@
-//! The last release's own program is killed after each record of its journals, and today's takes over: a restore of all
-//! masters, one from a file, a member under the supervisor and one without. Each ends as it would have. Every round
+//! A release's own program is killed after each record of its journals, and today's takes over: a restore of all nodes, one
+//! from a file, a member under the supervisor and one without. Each ends as it would have. Within a test, every round
 //! begins with the release again, on what today's program has left.
 
 use anyhow::{Context, Result, ensure};
 use lifeboat_e2e::etcd::{connect, leave_dead_api_server};
-use lifeboat_e2e::masters::{BuildKind, TestMasters, VOLUME, empty_volume, line_or, put_program};
+use lifeboat_e2e::masters::{
+    BuildKind, CRASH_FILE, LIFEBOAT, TestMasters, VOLUME, empty_volume, put_program, with_api,
+};
 use lifeboat_e2e::restores::{ENDS, HostRestores, OrderedRestore};
 use lifeboat_e2e::wait::eventually;
 use lifeboat_testbed::{EtcdLine, TestbedNode, TestbedOptions};
@@ -46,14 +48,21 @@ const ROLLED_BACK: [[&str; 3]; 2] = [
         IN_DOUBT,
     ],
 ];
-/// The last one meets a master without data.
-const FROM_A_FILE: [[&str; 3]; 4] = [
+/// A restore a row, a node a column. The last one meets a node without data.
+const FROM_A_FILE_0_1: [[&str; 3]; 4] = [
     ["FileIsProven", "FileIsUnpacked", "StagingIsProven"],
     ["BeforeSwapIsWritten", "SwapIsWritten", "WalIsSwapped"],
     ["MemberIsSwapped", "OldIsKept", "SwapIsDone"],
     ["ResultIsWritten", "FileIsGone", "WalIsSwapped"],
 ];
-const SUPERVISED_MEMBER: [&str; 9] = [
+const WAL_IS_EXCHANGED: &str = "After(Exchange { tree: Wal, to: New })";
+const FROM_A_FILE_0_2: [[&str; 3]; 4] = [
+    ["FileIsProven", "FileIsUnpacked", "After(Stage)"],
+    ["After(TakeLocks)", "Before(Exchange { tree: Wal, to: New })", WAL_IS_EXCHANGED],
+    ["Before(Exchange { tree: Member, to: New })", "After(Exchange { tree: Member, to: New })", "Before(TidyUp)"],
+    ["ResultIsWritten", "FileIsGone", WAL_IS_EXCHANGED],
+];
+const SUPERVISED_MEMBER_0_1: [&str; 9] = [
     "RejoinIsLocked",
     "RejoinIsWritten",
     "RejoinStopped",
@@ -64,6 +73,17 @@ const SUPERVISED_MEMBER: [&str; 9] = [
     "RejoinPromoted",
     "RejoinDone",
 ];
+const SUPERVISED_MEMBER_0_2: [&str; 9] = [
+    "After(TakeLock)",
+    "Before(TakeSnapshot)",
+    "After(Stop)",
+    "After(Remove)",
+    "After(AddLearner)",
+    "After(MoveAside)",
+    "After(Start)",
+    "After(Promote)",
+    "Before(DropLock)",
+];
 /// The first effect after each record, and the one that moves the data.
 const MEMBER: [&str; 6] = [
     "Before(TakeSnapshot)",
@@ -73,6 +93,13 @@ const MEMBER: [&str; 6] = [
     "Before(Promote)",
     "Before(DropLock)",
 ];
+
+/// A release, with the crash points whose names differ between releases.
+struct Release {
+    build: BuildKind,
+    from_a_file: [[&'static str; 3]; 4],
+    supervised_member: [&'static str; 9],
+}
 
 fn put_on_all(masters: &TestMasters, build: BuildKind) -> Result<()> {
     masters.nodes().iter().try_for_each(|node| put_program(node, &build.program("lifeboat")?))
@@ -122,11 +149,11 @@ async fn upgrade_the_dead(restores: &HostRestores<'_>, ordered: &OrderedRestore)
     .with_context(|| restores.log(&restores.masters.nodes()[0], &ordered.id))
 }
 
-async fn all_masters(restores: &HostRestores<'_>, moments: [&str; 3]) -> Result<()> {
+async fn all_masters(release: &Release, restores: &HostRestores<'_>, moments: [&str; 3]) -> Result<()> {
     let masters = restores.masters;
     let [first, second, third] = masters.nodes() else { unreachable!("three masters") };
     let before = write_later(masters).await?;
-    put_on_all(masters, BuildKind::LastRelease)?;
+    put_on_all(masters, release.build)?;
     restores.crash_at(first, &[moments[0].to_owned()])?;
     let ordered = restores.order(first, &[]).await?;
     for (node, moment) in [(second, moments[1]), (third, moments[2])] {
@@ -155,16 +182,23 @@ async fn all_masters(restores: &HostRestores<'_>, moments: [&str; 3]) -> Result<
     Ok(())
 }
 
-async fn one_member(restores: &HostRestores<'_>, node: &TestbedNode, moment: &str) -> Result<()> {
-    let masters = restores.masters;
+async fn one_member(release: &Release, masters: &TestMasters, node: &TestbedNode, moment: &str) -> Result<()> {
     let (cluster, old) = (masters.see_equal().await?, masters.told(node).await?.member);
-    put_program(node, &BuildKind::LastRelease.program("lifeboat")?)?;
-    restores.crash_at(node, &[moment.to_owned()])?;
-    restores.lifeboat(node, &["etcd", "reinitialize", "--again"]).await?.done()?;
-    eventually("the kill", ENDS, async || anyhow::Ok(restores.crashes_left(node).is_empty().then_some(()))).await?;
+    put_program(node, &release.build.program("lifeboat")?)?;
+    masters.crash_at(node, &[moment])?;
+    let crash = format!("LIFEBOAT_CRASH_FILE={CRASH_FILE}");
+    masters.run_program(node, "env", &[&crash, LIFEBOAT, "etcd", "reinitialize", "--again"]).await?.done()?;
+    eventually("the kill", ENDS, async || anyhow::Ok(masters.crashes_left(node).is_empty().then_some(()))).await?;
     put_program(node, &BuildKind::Release.program("lifeboat")?)?;
-    masters.run(node, &["etcd", "reinitialize", "--wait"]).await?.ended(0, &["votes again"])?;
+    reinitialize(masters, node, &[]).await?;
     see_back(masters, node, cluster, old).await
+}
+
+async fn reinitialize(masters: &TestMasters, node: &TestbedNode, flags: &[&str]) -> Result<()> {
+    let command = [&["etcd", "reinitialize", "--wait", "-o", "json"], flags].concat();
+    let result = masters.run(node, &command).await?.done()?.json()?;
+    ensure!(result["outcome"] == "Done", "{result:#}");
+    Ok(())
 }
 
 async fn see_back(masters: &TestMasters, node: &TestbedNode, cluster: u64, old: u64) -> Result<()> {
@@ -177,13 +211,13 @@ async fn see_back(masters: &TestMasters, node: &TestbedNode, cluster: u64, old: 
 }
 
 /// Today's supervisor goes on at etcd's next start, or somebody types `--perform` before that.
-async fn from_a_file(masters: &TestMasters, moments: [&str; 3], is_typed: bool) -> Result<()> {
+async fn from_a_file(release: &Release, masters: &TestMasters, moments: [&str; 3], is_typed: bool) -> Result<()> {
     let [first, _, third] = masters.nodes() else { unreachable!("three masters") };
     let before = write_later(masters).await?;
     masters.stop_all().await?;
-    let emptied = Some(third).filter(|_| Some(&moments) == FROM_A_FILE.last());
+    let emptied = Some(third).filter(|_| Some(&moments) == release.from_a_file.last());
     emptied.map(empty_volume).transpose()?;
-    put_on_all(masters, BuildKind::LastRelease)?;
+    put_on_all(masters, release.build)?;
     for (node, moment) in masters.nodes().iter().zip(moments) {
         masters.crash_at(node, &[moment])?;
         let order: &[&str] = if node.name == first.name { &[] } else { &["--order", ORDER] };
@@ -192,8 +226,8 @@ async fn from_a_file(masters: &TestMasters, moments: [&str; 3], is_typed: bool) 
     }
     put_on_all(masters, BuildKind::Release)?;
     for node in masters.nodes().iter().filter(|_| is_typed) {
-        let said = masters.restore(node, &["--perform"]).await?;
-        ensure!(said.code == 0 || said.err.contains("the last restore was done"), "{said:?}");
+        let output = masters.restore(node, &["--perform"]).await?;
+        ensure!(output.code == 0 || output.err.contains("the last restore was done"), "{output:?}");
     }
     masters.start_etcd().await?;
     ensure!(is_restored(masters, before).await?);
@@ -211,55 +245,103 @@ async fn from_a_file(masters: &TestMasters, moments: [&str; 3], is_typed: bool) 
 }
 
 /// The program is replaced beneath the running supervisor, as an upgrade does; the kubelet starts the new one.
-async fn supervised_member(masters: &TestMasters, node: &TestbedNode, moment: &str) -> Result<()> {
+async fn supervised_member(release: &Release, masters: &TestMasters, node: &TestbedNode, moment: &str) -> Result<()> {
     node.stop_pod("etcd").await?;
-    put_program(node, &BuildKind::LastRelease.program("lifeboat")?)?;
+    put_program(node, &release.build.program("lifeboat")?)?;
     node.start_pod("etcd").await?;
     let (cluster, old) = (masters.see_equal().await?, masters.told(node).await?.member);
     put_program(node, &BuildKind::Release.program("lifeboat")?)?;
     masters.crash_at(node, &[moment])?;
-    masters.run(node, &["etcd", "reinitialize", "--wait", "--again"]).await?.ended(0, &["votes again"])?;
+    reinitialize(masters, node, &["--again"]).await?;
     ensure!(masters.crashes_left(node).is_empty(), "it was never met");
     see_back(masters, node, cluster, old).await
 }
 
-#[tokio::test]
-async fn what_an_executor_of_the_release_began_ends() -> Result<()> {
-    let masters = TestMasters::start("upgrades", line_or(EtcdLine::V3_6)?, BuildKind::LastRelease).await?;
+async fn restores_of_all_nodes(release: &Release, rounds: &[[&str; 3]]) -> Result<()> {
+    let masters = TestMasters::start_on(with_api("upgrade-all", 3, EtcdLine::V3_6)?, release.build).await?;
     // Comes back with the snapshot, so that every restore has something to tidy.
     leave_dead_api_server(&masters.nodes()[0]).await?;
     let restores = HostRestores::back_up(&masters).await?;
-    for moments in COMMITTED.into_iter().chain(ROLLED_BACK) {
-        all_masters(&restores, moments).await.with_context(|| format!("{moments:?}"))?;
-    }
-    for moment in MEMBER {
-        one_member(&restores, &masters.nodes()[1], moment).await.context(moment)?;
+    for moments in rounds {
+        all_masters(release, &restores, *moments).await.with_context(|| format!("{moments:?}"))?;
     }
     masters.bed.shutdown().await
 }
 
-#[tokio::test]
-async fn what_a_command_or_a_supervisor_of_the_release_began_ends() -> Result<()> {
-    let options = TestbedOptions {
-        etcd_line: line_or(EtcdLine::V3_5)?,
-        etcd_args: vec![("wal-dir".to_owned(), format!("{VOLUME}/wal"))],
-        ..TestbedOptions::named("upgraded")
-    };
-    let masters = TestMasters::start_on(options, BuildKind::LastRelease).await?;
-    masters.supervise(BuildKind::LastRelease).await?;
-    let first = &masters.nodes()[0];
-    masters.run(first, &["etcd", "backup", "--file", FILE]).await?.done()?;
-    masters.copy_to_others(first, FILE)?;
-    for is_typed in [false, true] {
-        for moments in FROM_A_FILE {
-            from_a_file(&masters, moments, is_typed)
-                .await
-                .with_context(|| format!("{moments:?}, typed: {is_typed}"))?;
-        }
-    }
-    // The first master is the one whose manifest would make an empty directory a cluster of its own.
-    for moment in SUPERVISED_MEMBER {
-        supervised_member(&masters, first, moment).await.context(moment)?;
+async fn repairs_by_an_executor(release: &Release) -> Result<()> {
+    let masters = TestMasters::start_on(with_api("upgrade-member", 3, EtcdLine::V3_6)?, release.build).await?;
+    for moment in MEMBER {
+        one_member(release, &masters, &masters.nodes()[1], moment).await.context(moment)?;
     }
     masters.bed.shutdown().await
 }
+
+/// Nodes under the release's supervisor, with the WAL in a directory of its own.
+async fn start_supervised(release: &Release, name: &str) -> Result<TestMasters> {
+    let etcd_args = vec![("wal-dir".to_owned(), format!("{VOLUME}/wal"))];
+    TestMasters::start_supervised(TestbedOptions { etcd_args, ..with_api(name, 3, EtcdLine::V3_5)? }, release.build)
+        .await
+}
+
+async fn restores_from_a_file(release: &Release, is_typed: bool) -> Result<()> {
+    let masters = start_supervised(release, "upgrade-file").await?;
+    masters.back_up_to_all(FILE).await?;
+    for moments in release.from_a_file {
+        from_a_file(release, &masters, moments, is_typed).await.with_context(|| format!("{moments:?}"))?;
+    }
+    masters.bed.shutdown().await
+}
+
+async fn repairs_by_the_supervisor(release: &Release) -> Result<()> {
+    let masters = start_supervised(release, "upgrade-supervisor").await?;
+    // With an empty directory, the manifest of the first node would start a cluster of its own.
+    for moment in release.supervised_member {
+        supervised_member(release, &masters, &masters.nodes()[0], moment).await.context(moment)?;
+    }
+    masters.bed.shutdown().await
+}
+
+/// A module with every test for one release.
+macro_rules! upgrades {
+    ($module:ident, $build:ident, $from_a_file:ident, $supervised_member:ident) => {
+        mod $module {
+            use super::*;
+
+            const RELEASE: Release =
+                Release { build: BuildKind::$build, from_a_file: $from_a_file, supervised_member: $supervised_member };
+
+            #[tokio::test]
+            async fn a_restore_of_all_nodes_is_committed() -> Result<()> {
+                restores_of_all_nodes(&RELEASE, &COMMITTED).await
+            }
+
+            #[tokio::test]
+            async fn a_cancelled_restore_of_all_nodes_is_rolled_back() -> Result<()> {
+                restores_of_all_nodes(&RELEASE, &ROLLED_BACK).await
+            }
+
+            #[tokio::test]
+            async fn a_restore_from_a_file_is_finished_by_the_supervisor() -> Result<()> {
+                restores_from_a_file(&RELEASE, false).await
+            }
+
+            #[tokio::test]
+            async fn a_restore_from_a_file_is_finished_by_perform() -> Result<()> {
+                restores_from_a_file(&RELEASE, true).await
+            }
+
+            #[tokio::test]
+            async fn a_member_repair_by_an_executor_is_finished() -> Result<()> {
+                repairs_by_an_executor(&RELEASE).await
+            }
+
+            #[tokio::test]
+            async fn a_member_repair_by_the_supervisor_is_finished() -> Result<()> {
+                repairs_by_the_supervisor(&RELEASE).await
+            }
+        }
+    };
+}
+
+upgrades!(from_0_1, Release0_1, FROM_A_FILE_0_1, SUPERVISED_MEMBER_0_1);
+upgrades!(from_0_2, Release0_2, FROM_A_FILE_0_2, SUPERVISED_MEMBER_0_2);

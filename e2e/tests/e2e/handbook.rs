@@ -3,6 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
+use lifeboat_e2e::bucket::files_below;
 use lifeboat_e2e::pages::{code_blocks, commands};
 
 const FAULTS: &str = include_str!("../../../docs/faults.md");
@@ -53,7 +54,7 @@ fn files_in(directory: PathBuf) -> impl Iterator<Item = PathBuf> {
 fn every_block_of_commands_is_typed_by_a_test_or_says_why_not() {
     let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
     let read = |path: &Path| std::fs::read_to_string(path).unwrap();
-    let tests: Vec<String> = files_in(workspace.join("e2e/tests/e2e")).map(|path| read(&path)).collect();
+    let tests: Vec<String> = files_below(&workspace.join("e2e/tests/e2e")).iter().map(|path| read(path)).collect();
     // Tests have it type the step that stops a control plane.
     let shared = read(&workspace.join("e2e/src/pages.rs"));
     let pages = files_in(workspace.join("docs/how-to"))

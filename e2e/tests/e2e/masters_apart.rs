@@ -1,13 +1,12 @@
-//! The administrator's tools where etcd is not as kubeadm makes it: the WAL on a mount of its own, and etcd as another
-//! user than root. Restored by hand, killed between the exchange of the WAL and that of the data, restored under the
-//! supervisor, one member re-initialised. Runs a build that can be told where to kill itself.
+//! Restores and member repair where etcd is not as kubeadm sets it up: the WAL is on a mount of its own, and etcd does not
+//! run as root.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use lifeboat_e2e::masters::{BuildKind, MANIFESTS_OFF, TestMasters, VOLUME, line_or};
+use lifeboat_e2e::masters::{BuildKind, MANIFESTS_OFF, TestMasters, VOLUME, etcd_only, with_api};
 use lifeboat_e2e::restores::HostRestores;
 use lifeboat_testbed::{EtcdLine, TestbedNode, TestbedOptions};
 
@@ -19,6 +18,7 @@ const WAL: &str = "/var/lib/etcd-wal/wal";
 const USER: u32 = 4200;
 const FILE: &str = "/var/lib/lifeboat/etcd.db";
 const ORDER: &str = "/var/lib/lifeboat/etcd.db.order";
+const LINE: EtcdLine = EtcdLine::V3_7;
 const SERVES: Duration = Duration::from_secs(120);
 
 /// Gives etcd's files to its user, while it is stopped, and tells so in its manifest, with the volume of the WAL.
@@ -58,11 +58,26 @@ fn see_owner(path: &Path) -> Result<()> {
     Ok(())
 }
 
-/// What is true once all were restored; gives the cluster.
-async fn see_restored(masters: &TestMasters, before: u64) -> Result<u64> {
+/// Starts etcd as [`USER`] with a WAL volume. Every node has a backup in [`FILE`] that holds `before`.
+async fn start(options: TestbedOptions) -> Result<TestMasters> {
+    let etcd_args = vec![("wal-dir".to_owned(), WAL.to_owned())];
+    let options = TestbedOptions { etcd_args, node_dirs: vec![PathBuf::from(WAL_VOLUME)], ..options };
+    let masters = TestMasters::start_on(options, BuildKind::WithCrashPoints).await?;
+    masters.create("before").await?;
+    masters.stop_all().await?;
+    for node in masters.nodes() {
+        make_rootless(&masters, node).await?;
+    }
     masters.start_etcd().await?;
-    let cluster = masters.see_equal().await?;
-    ensure!(cluster != before, "the cluster's identity is the old one");
+    masters.start_api().await?;
+    masters.back_up_to_all(FILE).await?;
+    Ok(masters)
+}
+
+/// Starts etcd after a restore from [`FILE`], and checks the new data and the old.
+async fn see_restored(masters: &TestMasters, before: u64) -> Result<()> {
+    masters.start_etcd().await?;
+    ensure!(masters.see_equal().await? != before, "the cluster has its old ID");
     for node in masters.nodes() {
         see_owned(node)?;
         let result = masters.read_json(node, "restore-result")?;
@@ -73,89 +88,65 @@ async fn see_restored(masters: &TestMasters, before: u64) -> Result<u64> {
         let kept = node.path(WAL_VOLUME).join(old);
         ensure!(std::fs::read_dir(&kept)?.next().is_some(), "{} is empty", kept.display());
     }
-    masters.start_api().await?;
     ensure!(masters.created().await? == ["before"]);
-    std::fs::remove_file(masters.nodes()[0].path(ORDER))?;
-    Ok(cluster)
-}
-
-async fn restored_by_hand(masters: &TestMasters, before: u64) -> Result<u64> {
-    let [first, others @ ..] = masters.nodes() else { unreachable!("three masters") };
-    masters.stop_all().await?;
-    masters.crash_at(first, &["After(Exchange { tree: Member, to: New })"])?;
-    masters.restore_until_crash(first, &["--file", FILE, "--perform"]).await?.ended(-1, &["order "])?;
-    ensure!(masters.crashes_left(first).is_empty(), "it was never met");
-    masters.restore(first, &["--abort"]).await?.refused(&["cannot be taken back any more"])?;
-    masters.restore(first, &["--perform"]).await?.done()?;
-    masters.copy_to_others(first, ORDER)?;
-    for node in others {
-        masters.restore(node, &["--file", FILE, "--order", ORDER, "--perform"]).await?.done()?;
-    }
-    see_restored(masters, before).await
-}
-
-/// From a location, by one command on each master.
-async fn restored_together(masters: &TestMasters, before: u64) -> Result<u64> {
-    let restore = HostRestores::back_up(masters).await?;
-    masters.create("after").await?;
-    let id = restore.order_on_all(&[]).await?.id;
-    restore.see_ended(&id, "Committed").await?;
-    let cluster = masters.see_equal().await?;
-    ensure!(cluster != before, "the cluster's identity is the old one");
-    masters.nodes().iter().try_for_each(see_owned)?;
-    masters.bed.api_ready(SERVES).await?;
-    ensure!(masters.created().await? == ["before"]);
-    Ok(cluster)
-}
-
-async fn restored_by_the_supervisor(masters: &TestMasters, before: u64) -> Result<u64> {
-    let [first, others @ ..] = masters.nodes() else { unreachable!("three masters") };
-    masters.stop_all().await?;
-    masters.restore(first, &["--file", FILE]).await?.done()?;
-    masters.copy_to_others(first, ORDER)?;
-    for node in others {
-        masters.restore(node, &["--file", FILE, "--order", ORDER]).await?.done()?;
-    }
-    see_restored(masters, before).await
+    Ok(())
 }
 
 #[tokio::test]
-async fn a_wal_of_its_own_and_a_user_of_its_own_go_with_the_data() -> Result<()> {
-    let options = TestbedOptions {
-        etcd_line: line_or(EtcdLine::V3_7)?,
-        etcd_args: vec![("wal-dir".to_owned(), WAL.to_owned())],
-        node_dirs: vec![PathBuf::from(WAL_VOLUME)],
-        ..TestbedOptions::named("apart")
-    };
-    let masters = TestMasters::start_on(options, BuildKind::WithCrashPoints).await?;
-    let [first, second, _] = masters.nodes() else { unreachable!("three masters") };
-    masters.create("before").await?;
+async fn a_killed_restore_from_a_file_moves_the_wal_with_the_data() -> Result<()> {
+    let masters = start(etcd_only("apart-perform", 2, LINE)?).await?;
+    let [first, second] = masters.nodes() else { unreachable!("two nodes") };
+    masters.create("after").await?;
+    let before = masters.see_equal().await?;
     masters.stop_all().await?;
-    for node in masters.nodes() {
-        make_rootless(&masters, node).await?;
-    }
-    masters.start_etcd().await?;
-    masters.start_api().await?;
-    masters.run(first, &["etcd", "backup", "--file", FILE]).await?.done()?;
-    masters.copy_to_others(first, FILE)?;
-    masters.create("after").await?;
-    let cluster = masters.see_equal().await?;
-    let cluster = restored_by_hand(&masters, cluster).await.context("by hand")?;
-    let cluster = restored_together(&masters, cluster).await.context("together")?;
+    masters.crash_at(first, &["After(Exchange { tree: Member, to: New })"])?;
+    let killed = masters.restore_until_crash(first, &["--file", FILE, "--perform"]).await?;
+    killed.ended(-1, &[&masters.restore_code(first, &["--manifest-dir", MANIFESTS_OFF]).await?])?;
+    ensure!(masters.crashes_left(first).is_empty(), "the crash point was never reached");
+    masters.restore(first, &["--abort"]).await?.refused_as("file-restore-too-late-to-abort")?;
+    masters.restore(first, &["--perform"]).await?.done()?;
+    masters.copy_to_others(first, ORDER)?;
+    masters.restore(second, &["--file", FILE, "--order", ORDER, "--perform"]).await?.done()?;
+    see_restored(&masters, before).await?;
+    masters.bed.shutdown().await
+}
 
-    for node in masters.nodes() {
-        masters.run(node, &["etcd-pod", "install"]).await?.done()?;
-        // It does not kill itself.
-        masters.wait_supervised(node, BuildKind::Release).await?;
-    }
-    masters.bed.etcd_healthy(SERVES).await?;
-    let old = masters.told(second).await?.member;
-    let said = masters.run(second, &["etcd", "reinitialize", "--wait", "-o", "json"]).await?.done()?;
-    ensure!(said.json()?["outcome"] == "Done", "{said:?}");
-    ensure!(masters.see_equal().await? == cluster && masters.told(second).await?.member != old);
-    see_owned(second)?;
-
+#[tokio::test]
+async fn the_supervisor_restores_data_and_wal_as_etcds_user() -> Result<()> {
+    let masters = start(etcd_only("apart-supervisor", 2, LINE)?).await?;
+    masters.supervise(BuildKind::Release).await?;
     masters.create("after").await?;
-    restored_by_the_supervisor(&masters, cluster).await.context("by the supervisor")?;
+    let before = masters.see_equal().await?;
+    masters.stop_all().await?;
+    masters.restore_on_all(FILE, &[]).await?;
+    see_restored(&masters, before).await?;
+    masters.bed.shutdown().await
+}
+
+#[tokio::test]
+async fn a_restore_of_all_nodes_gives_data_and_wal_to_etcds_user() -> Result<()> {
+    let masters = start(with_api("apart-together", 3, LINE)?).await?;
+    let before = masters.see_equal().await?;
+    let restore = HostRestores::back_up(&masters).await?;
+    masters.create("after").await?;
+    let id = restore.order_on_all(&[]).await?.id;
+    restore.see_ended(&id, "Committed").await?;
+    ensure!(masters.see_equal().await? != before, "the cluster has its old ID");
+    masters.nodes().iter().try_for_each(see_owned)?;
+    masters.bed.api_ready(SERVES).await?;
+    ensure!(masters.created().await? == ["before"]);
+    masters.bed.shutdown().await
+}
+
+#[tokio::test]
+async fn a_reinitialized_member_has_data_and_wal_of_etcds_user() -> Result<()> {
+    let masters = start(etcd_only("apart-member", 3, LINE)?).await?;
+    masters.supervise(BuildKind::Release).await?;
+    let node = &masters.nodes()[1];
+    let (cluster, old) = (masters.see_equal().await?, masters.told(node).await?.member);
+    let output = masters.run(node, &["etcd", "reinitialize", "--wait", "-o", "json"]).await?.done()?;
+    ensure!(output.json()?["outcome"] == "Done", "{output:?}");
+    ensure!(masters.see_equal().await? == cluster && masters.told(node).await?.member != old);
+    see_owned(node)?;
     masters.bed.shutdown().await
 }

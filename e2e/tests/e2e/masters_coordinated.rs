@@ -1,15 +1,15 @@
 //! A restore of all masters at once by `lifeboat restore`, with nothing but the masters and a bucket: no operator, no
-//! supervisor in etcd's pod, the API away in between. Real etcd with TLS, an API server on each master, a real S3
-//! server.
+//! supervisor in etcd's pod, the API down in between.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use lifeboat_e2e::etcd::{knows_dead_api_server, leave_dead_api_server, raise_nospace};
-use lifeboat_e2e::masters::{BUMP, BuildKind, LIFEBOAT, TestMasters, empty_volume, line_or};
+use lifeboat_e2e::masters::{BUMP, BuildKind, LIFEBOAT, TestMasters, empty_volume, with_api};
 use lifeboat_e2e::restores::{DIRECTORY, ENDS, HostRestores, LOCATION, OrderedRestore};
 use lifeboat_e2e::wait::eventually;
+use lifeboat_e2e::wording::assert_wording;
 use lifeboat_testbed::{EtcdLine, TestbedOptions};
 use serde_json::{Value, json};
 
@@ -17,6 +17,14 @@ use serde_json::{Value, json};
 const SEALED: &str = "/var/lib/lifeboat/sealed.yaml";
 /// The key, on masters that have it.
 const KEY: &str = "/var/lib/lifeboat/age.txt";
+
+/// Nodes with API servers on the first of them, and a ConfigMap `before`.
+async fn start(name: &str, nodes: usize, api_servers: usize) -> Result<TestMasters> {
+    let options = TestbedOptions { api_servers, ..with_api(name, nodes, EtcdLine::V3_6)? };
+    let masters = TestMasters::start_on(options, BuildKind::Release).await?;
+    masters.create("before").await?;
+    Ok(masters)
+}
 
 /// A backup of a day on which etcd was full and an API server had died: both come back with it, for every restore here
 /// to clear away.
@@ -29,25 +37,27 @@ async fn back_up(masters: &TestMasters) -> Result<HostRestores<'_>> {
     taken
 }
 
-async fn refusals(restore: &HostRestores<'_>) -> Result<()> {
-    let node = &restore.masters.nodes()[1];
-    let masters = restore.masters;
-    let run = async |args: &[&str]| masters.run_program(node, LIFEBOAT, args).await;
-    restore.start(node, &["--approve", "0000-0000"]).await?.refused(&["not the code of this plan"])?;
-    let untrusted = ["restore", "start", "--latest", "--location", LOCATION];
-    run(&untrusted).await?.refused(&["--trust"])?;
-    restore.join(node, "lifeboat-join-nonsense").await?.refused(&["no join code"])?;
-    run(&["restore", "cancel"]).await?.refused(&["under way"])?;
-    run(&["restore", "release"]).await?.refused(&["under way"])?;
-    let status = run(&["restore", "status"]).await?.done()?;
-    ensure!(status.out.contains("no restore"), "{}", status.out);
+#[tokio::test]
+async fn wrong_codes_and_untrusted_backups_are_refused_and_leave_nothing() -> Result<()> {
+    let masters = start("all-refused", 2, 1).await?;
+    let (restore, node) = (back_up(&masters).await?, &masters.nodes()[1]);
+    let run = async |args: &[&str]| masters.run(node, args).await;
+    restore.start(node, &["--approve", "0000-0000"]).await?.refused_as("restore-wrong-approval-code")?;
+    run(&["restore", "start", "--latest", "--location", LOCATION]).await?.refused(&["--trust"])?;
+    restore.join(node, "lifeboat-join-nonsense").await?.refused_as("restore-wrong-join-code")?;
+    run(&["restore", "cancel"]).await?.refused_as("restore-none-in-progress")?;
+    run(&["restore", "release"]).await?.refused_as("restore-none-in-progress")?;
+    ensure!(run(&["restore", "status", "-o", "json"]).await?.done()?.json()? == json!([]));
+    assert_wording("restore-status-none", &run(&["restore", "status"]).await?.done()?.out);
     ensure!(!node.path("/var/lib/etcd/lifeboat").join("restores").exists());
-    Ok(())
+    masters.bed.shutdown().await
 }
 
-/// All masters go back together; revisions go on above everything ever served.
-async fn all_new(restore: &HostRestores<'_>) -> Result<()> {
-    let masters = restore.masters;
+/// Revisions continue above everything that was ever served.
+#[tokio::test]
+async fn three_nodes_are_restored_together_by_one_command_each() -> Result<()> {
+    let masters = start("all-restored", 3, 3).await?;
+    let restore = back_up(&masters).await?;
     let first = &masters.nodes()[0];
     masters.create("after").await?;
     let before = masters.see_equal().await?;
@@ -92,7 +102,7 @@ async fn all_new(restore: &HostRestores<'_>) -> Result<()> {
     ensure!(kept.out.contains(&old) && first.path(&old).exists(), "{}", kept.out);
     masters.run_program(first, LIFEBOAT, &["restore", "cleanup", "--restore", &id]).await?.done()?;
     ensure!(!first.path(&old).exists(), "{old} is still there");
-    Ok(())
+    masters.bed.shutdown().await
 }
 
 /// The third master never joins.
@@ -137,9 +147,25 @@ async fn word_given_up(restore: &HostRestores<'_>, id: &str) -> Result<()> {
     Ok(())
 }
 
-/// Executors are killed again and again, each started anew by the command that people would type: the end is the same.
-async fn killed_again_and_again(restore: &HostRestores<'_>) -> Result<()> {
-    let masters = restore.masters;
+#[tokio::test]
+async fn a_restore_whose_location_is_lost_does_not_block_the_next() -> Result<()> {
+    let masters = start("all-location-lost", 3, 1).await?;
+    let restore = back_up(&masters).await?;
+    masters.create("after").await?;
+    let unreported = location_lost(&masters).await?;
+    let id = restore.order_on_all(&[]).await?.id;
+    restore.see_ended(&id, "Committed").await?;
+    masters.bed.api_ready(ENDS).await?;
+    ensure!(masters.created().await? == ["before"], "{:?}", masters.created().await?);
+    word_given_up(&restore, &unreported).await?;
+    masters.bed.shutdown().await
+}
+
+/// Each is started again by the command that people would type.
+#[tokio::test]
+async fn a_restore_succeeds_although_its_executors_are_killed_in_every_phase() -> Result<()> {
+    let masters = start("all-killed", 3, 1).await?;
+    let restore = back_up(&masters).await?;
     masters.create("doomed").await?;
     let before = masters.see_equal().await?;
     let OrderedRestore { id, code, .. } = restore.order_on_all(&[]).await?;
@@ -176,34 +202,34 @@ async fn killed_again_and_again(restore: &HostRestores<'_>) -> Result<()> {
     ensure!(masters.see_equal().await? != before, "the old cluster still runs");
     masters.bed.api_ready(Duration::from_secs(60)).await?;
     ensure!(masters.created().await? == ["before"], "{:?}", masters.created().await?);
-    Ok(())
+    masters.bed.shutdown().await
 }
 
-/// Called off while a master is missing: the others put everything back, and nobody noticed.
-async fn cancelled(restore: &HostRestores<'_>) -> Result<()> {
-    let masters = restore.masters;
+#[tokio::test]
+async fn a_restore_cancelled_while_a_node_is_missing_changes_nothing() -> Result<()> {
+    let masters = start("all-cancelled", 3, 1).await?;
+    let restore = back_up(&masters).await?;
     let [first, second, _] = masters.nodes() else { unreachable!("three masters") };
     masters.create("kept").await?;
     let before = masters.see_equal().await?;
     let OrderedRestore { id, code, .. } = restore.order(first, &[]).await?;
     restore.join(second, &code).await?.done()?;
-    wait_staged(restore, &id).await?;
+    wait_staged(&restore, &id).await?;
     masters.run_program(second, LIFEBOAT, &["restore", "cancel"]).await?.done()?;
     ensure!(restore.wait_ended(&[first, second], &id, ENDS).await?.0 == "RolledBack");
     ensure!(masters.see_equal().await? == before, "another cluster");
     ensure!(masters.created().await? == ["before", "kept"]);
-    Ok(())
+    masters.bed.shutdown().await
 }
 
-/// The backup is encrypted, and one master was not given the key: it says so, and nothing is stopped on any.
-async fn one_has_no_key(sealed: &HostRestores<'_>) -> Result<()> {
-    let masters = sealed.masters;
+#[tokio::test]
+async fn nothing_is_stopped_if_one_node_lacks_the_key_of_the_backup() -> Result<()> {
+    let masters = start("all-no-key", 3, 1).await?;
+    let sealed = HostRestores::back_up_sealed(&masters, SEALED, KEY).await?;
     let [first, second, third] = masters.nodes() else { unreachable!("three masters") };
     masters.create("kept").await?;
     let before = masters.see_equal().await?;
-    for node in [second, third] {
-        std::fs::copy(first.path(KEY), node.path(KEY))?;
-    }
+    std::fs::copy(first.path(KEY), second.path(KEY))?;
     let OrderedRestore { id, code, .. } = sealed.order(first, &[]).await?;
     sealed.join(second, &code).await?.done()?;
     let without_key = ["restore", "join", "--location", SEALED, "--detach", "--code", &code];
@@ -219,20 +245,22 @@ async fn one_has_no_key(sealed: &HostRestores<'_>) -> Result<()> {
     ensure!(standing["why"].as_str().is_some_and(|why| why.contains("--identity")), "{standing:#}");
     ensure!(masters.see_equal().await? == before, "another cluster");
     ensure!(masters.created().await? == ["before", "kept"]);
-    Ok(())
+    masters.bed.shutdown().await
 }
 
 /// All data is gone and the manifests are there: the first master even begins an empty cluster of its own meanwhile.
-async fn emptied(restore: &HostRestores<'_>) -> Result<()> {
-    let masters = restore.masters;
+#[tokio::test]
+async fn nodes_without_data_are_restored_from_an_encrypted_backup() -> Result<()> {
+    let masters = start("all-emptied", 3, 1).await?;
+    let restore = HostRestores::back_up_sealed(&masters, SEALED, KEY).await?;
     let first = &masters.nodes()[0];
+    masters.copy_to_others(first, KEY)?;
     masters.stop_all().await?;
     masters.nodes().iter().try_for_each(empty_volume)?;
     for node in masters.nodes() {
-        for pod in ["etcd", "kube-apiserver"] {
-            node.start_pod(pod).await?;
-        }
+        node.start_pod("etcd").await?;
     }
+    first.start_pod("kube-apiserver").await?;
     let began = async || anyhow::Ok(masters.told(first).await.is_ok().then_some(()));
     eventually("an empty cluster", ENDS, began).await?;
     let OrderedRestore { plan, id, .. } = restore.order_on_all(&["--without-data"]).await?;
@@ -241,7 +269,7 @@ async fn emptied(restore: &HostRestores<'_>) -> Result<()> {
     masters.see_equal().await?;
     masters.bed.api_ready(Duration::from_secs(60)).await?;
     ensure!(masters.created().await? == ["before"], "{:?}", masters.created().await?);
-    Ok(())
+    masters.bed.shutdown().await
 }
 
 /// Gives every master the same key, as agents of one installation do: orders are signed with it, and believed by who
@@ -262,10 +290,12 @@ async fn share_key(masters: &TestMasters) -> Result<()> {
 
 /// A master is off and called lost, the others go back without it, and it wakes as it was. Its guard keeps it from
 /// running with the old data, whether the store answers or only the others do; then it becomes a member again.
-async fn one_sleeps(restore: &HostRestores<'_>) -> Result<()> {
-    let masters = restore.masters;
+#[tokio::test]
+async fn the_guard_holds_a_node_that_missed_a_restore_until_it_is_reinitialized() -> Result<()> {
+    let masters = start("all-guard", 3, 3).await?;
+    let restore = back_up(&masters).await?;
     let [first, second, sleeper] = masters.nodes() else { unreachable!("three masters") };
-    share_key(masters).await?;
+    share_key(&masters).await?;
     masters.run(sleeper, &["etcd-pod", "install"]).await?.done()?;
     masters.wait_supervised(sleeper, BuildKind::Release).await?;
     masters.bed.etcd_healthy(ENDS).await?;
@@ -308,26 +338,5 @@ async fn one_sleeps(restore: &HostRestores<'_>) -> Result<()> {
     drop(guarding);
     guard(&["uninstall"]).await?.done()?;
     ensure!(!sleeper.path(DIRECTORY).join("guard").exists());
-    Ok(())
-}
-
-#[tokio::test]
-async fn three_masters_go_back_together_by_one_command_each() -> Result<()> {
-    let line = line_or(EtcdLine::V3_6)?;
-    let options = TestbedOptions { etcd_line: line, api_servers: 3, ..TestbedOptions::named("coordinated") };
-    let masters = TestMasters::start_on(options, BuildKind::Release).await?;
-    masters.create("before").await?;
-    let restore = back_up(&masters).await?;
-    refusals(&restore).await.context("refusals")?;
-    all_new(&restore).await.context("all new")?;
-    cancelled(&restore).await.context("cancelled")?;
-    // The next restore, from another location, goes on beside what that one owes.
-    let owing = location_lost(&masters).await.context("location lost")?;
-    killed_again_and_again(&restore).await.context("killed")?;
-    word_given_up(&restore, &owing).await.context("word given up")?;
-    let sealed = HostRestores::back_up_sealed(&masters, SEALED, KEY).await?;
-    one_has_no_key(&sealed).await.context("one has no key")?;
-    emptied(&sealed).await.context("emptied")?;
-    one_sleeps(&restore).await.context("one sleeps")?;
-    Ok(())
+    masters.bed.shutdown().await
 }

@@ -5,15 +5,12 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use lifeboat_e2e::masters::{BuildKind, TestMasters, line_or};
+use lifeboat_e2e::masters::{BuildKind, MANIFESTS_OFF, TestMasters, etcd_only};
 use lifeboat_e2e::wait::eventually;
-use lifeboat_testbed::{EtcdLine, TestbedNode};
+use lifeboat_testbed::EtcdLine;
 
 /// What etcd says once in each of its lives.
 const SERVES: &str = "published local member to cluster through raft";
-/// Within which an API server is ready again whose etcd was away for minutes: each of its clients waits up to 120 s and
-/// a fifth more before it dials again (grpc-go, backoff.DefaultConfig).
-const RECONNECTS: Duration = Duration::from_secs(180);
 const FILE: &str = "/var/lib/lifeboat/etcd.db";
 const ORDER: &str = "/var/lib/lifeboat/etcd.db.order";
 
@@ -58,21 +55,23 @@ const REJOINS: [&[&str]; 4] = [
     &["Before(DropLock)"],
 ];
 
-async fn stage_on_all(masters: &TestMasters) -> Result<()> {
-    let [first, others @ ..] = masters.nodes() else { unreachable!("three masters") };
-    masters.restore(first, &["--file", FILE]).await?.done()?;
-    masters.copy_to_others(first, FILE)?;
-    masters.copy_to_others(first, ORDER)?;
-    for node in others {
-        masters.restore(node, &["--file", FILE, "--order", ORDER]).await?.done()?;
-    }
-    Ok(())
+/// Three supervised nodes, and the ID of their cluster. Each has a backup in [`FILE`] that holds `before`, but not `after`.
+async fn start(name: &str) -> Result<(TestMasters, u64)> {
+    let masters =
+        TestMasters::start_supervised(etcd_only(name, 3, EtcdLine::V3_5)?, BuildKind::WithCrashPoints).await?;
+    masters.create("before").await?;
+    masters.back_up_to_all(FILE).await?;
+    masters.create("after").await?;
+    let cluster = masters.see_equal().await?;
+    Ok((masters, cluster))
 }
 
-async fn a_restore_killed_at_every_step_is_done_once(masters: &TestMasters, before: u64) -> Result<u64> {
+#[tokio::test]
+async fn a_restore_killed_at_every_step_is_done_once() -> Result<()> {
+    let (masters, before) = start("killed-restore").await?;
     let [first, second, third] = masters.nodes() else { unreachable!("three masters") };
     masters.stop_all().await?;
-    stage_on_all(masters).await?;
+    masters.restore_on_all(FILE, &[]).await?;
     // The first is killed at each step in one restore; the others once each, where it hurts most.
     let plans = [(first, &RESTORE[..]), (second, &[IS_WRITTEN]), (third, &[IS_EXCHANGED])];
     let from: Vec<u64> = masters.nodes().iter().map(|node| masters.log_end(node)).collect();
@@ -90,17 +89,17 @@ async fn a_restore_killed_at_every_step_is_done_once(masters: &TestMasters, befo
         let names = masters.files(node)?;
         ensure!(!names.iter().any(|name| name.starts_with("restore.db")), "{names:?}");
     }
-    let cluster = masters.see_equal().await?;
-    ensure!(cluster != before);
-    masters.start_api().await?;
+    ensure!(masters.see_equal().await? != before);
     ensure!(masters.created().await? == ["before"]);
-    Ok(cluster)
+    masters.bed.shutdown().await
 }
 
 /// Killed before anything was exchanged, and taken back then: the old data, whole.
-async fn a_restore_killed_early_can_be_taken_back(masters: &TestMasters, before: u64) -> Result<()> {
+#[tokio::test]
+async fn a_restore_killed_early_can_be_aborted() -> Result<()> {
+    let (masters, before) = start("killed-early").await?;
     masters.stop_all().await?;
-    stage_on_all(masters).await?;
+    masters.restore_on_all(FILE, &[]).await?;
     let first = &masters.nodes()[0];
     masters.crash_at(first, &["After(TakeLocks)"])?;
     first.start_pod("etcd").await?;
@@ -119,34 +118,39 @@ async fn a_restore_killed_early_can_be_taken_back(masters: &TestMasters, before:
     masters.start_etcd().await?;
     let cluster = masters.see_equal().await?;
     ensure!((cluster == before) == (status["state"] == "Staged"), "{status:#}");
-    std::fs::remove_file(first.path(ORDER))?;
-    masters.start_api().await
+    masters.bed.shutdown().await
 }
 
 /// Killed while a person restores by `--perform`: the next `--perform` goes on, and nothing of it can be taken back
 /// once the exchange is written down.
-async fn a_perform_killed_at_every_step_is_ended_by_the_next(masters: &TestMasters, before: u64) -> Result<u64> {
+#[tokio::test]
+async fn a_perform_killed_at_every_step_is_finished_by_the_next() -> Result<()> {
+    let (masters, before) = start("killed-perform").await?;
     let [first, second, third] = masters.nodes() else { unreachable!("three masters") };
     masters.stop_all().await?;
-    std::fs::remove_file(first.path(ORDER))?;
     masters.crash_at(first, &RESTORE)?;
-    masters.restore_until_crash(first, &["--file", FILE, "--perform"]).await?.ended(-1, &["order "])?;
+    let killed = masters.restore_until_crash(first, &["--file", FILE, "--perform"]).await?;
+    killed.ended(-1, &[&masters.restore_code(first, &["--manifest-dir", MANIFESTS_OFF]).await?])?;
     for point in RESTORE {
         let left = masters.crashes_left(first);
         ensure!(!left.iter().any(|one| one == point), "{point} was not met: {left:?}");
         if [IS_WRITTEN, IS_EXCHANGED, "Before(TidyUp)"].contains(&point) {
-            masters.restore(first, &["--abort"]).await?.refused(&["cannot be taken back any more"]).context(point)?;
+            masters
+                .restore(first, &["--abort"])
+                .await?
+                .refused_as("file-restore-too-late-to-abort-supervised")
+                .context(point)?;
         }
         let status = masters.restore(first, &["--status", "-o", "json"]).await?.done()?.json()?;
         let said = masters.restore_until_crash(first, &["--perform"]).await?;
-        let (state, code, words) = match point {
-            "FileIsProven" | "FileIsUnpacked" | "After(Stage)" | "After(TakeLocks)" => ("Staged", -1, ""),
+        let (state, code) = match point {
+            "FileIsProven" | "FileIsUnpacked" | "After(Stage)" | "After(TakeLocks)" => ("Staged", -1),
             // The last: with the file gone the old data still gets its name.
-            "FileIsGone" => ("Swapping", 0, ""),
-            _ => ("Swapping", -1, ""),
+            "FileIsGone" => ("Swapping", 0),
+            _ => ("Swapping", -1),
         };
         ensure!(status["state"] == state, "after {point}: {status:#}");
-        said.ended(code, &[words]).context(point)?;
+        said.ended(code, &[]).context(point)?;
     }
     // On the others the same command once more goes on.
     masters.crash_at(second, &[IS_WRITTEN])?;
@@ -162,21 +166,19 @@ async fn a_perform_killed_at_every_step_is_ended_by_the_next(masters: &TestMaste
         ensure!(masters.read_json(node, "restore-result")?["state"] == "Restored");
         let names = masters.files(node)?;
         ensure!(!names.iter().any(|name| name == "restore.db"), "{names:?}");
-        masters.restore(node, &["--perform"]).await?.refused(&["the last restore was done"])?;
+        masters.restore(node, &["--perform"]).await?.refused_as("file-restore-already-done")?;
     }
     masters.start_etcd().await?;
-    let cluster = masters.see_equal().await?;
-    ensure!(cluster != before);
-    masters.start_api().await?;
+    ensure!(masters.see_equal().await? != before);
     ensure!(masters.created().await? == ["before"]);
-    Ok(cluster)
+    masters.bed.shutdown().await
 }
 
-async fn a_member_killed_at_every_step_of_its_way_comes_back(
-    masters: &TestMasters,
-    node: &TestbedNode,
-    cluster: u64,
-) -> Result<()> {
+#[tokio::test]
+async fn a_member_killed_at_every_step_of_its_repair_comes_back() -> Result<()> {
+    let (masters, cluster) = start("killed-member").await?;
+    // With an empty directory, the manifest of the first node would start a cluster of its own.
+    let node = &masters.nodes()[0];
     for points in REJOINS {
         let old = masters.told(node).await?.member;
         masters.crash_at(node, points)?;
@@ -186,27 +188,6 @@ async fn a_member_killed_at_every_step_of_its_way_comes_back(
         ensure!(masters.see_equal().await? == cluster, "another cluster was born");
         ensure!(masters.members().await?[&node.name] != old);
     }
-    masters.bed.api_ready(RECONNECTS).await?;
-    ensure!(masters.created().await? == ["before"]);
-    Ok(())
-}
-
-#[tokio::test]
-async fn a_kill_at_any_step_leaves_the_old_data_or_the_new() -> Result<()> {
-    let line = line_or(EtcdLine::V3_5)?;
-    let masters = TestMasters::supervised("killed", line, BuildKind::WithCrashPoints).await?;
-    let first = &masters.nodes()[0];
-    masters.create("before").await?;
-    masters.run(first, &["etcd", "backup", "--file", FILE]).await?.done()?;
-    let cluster = masters.see_equal().await?;
-    a_restore_killed_early_can_be_taken_back(&masters, cluster).await.context("taken back")?;
-    masters.create("after").await?;
-    let cluster = masters.see_equal().await?;
-    let restored = a_restore_killed_at_every_step_is_done_once(&masters, cluster).await.context("restore")?;
-    masters.create("after").await?;
-    let restored =
-        a_perform_killed_at_every_step_is_ended_by_the_next(&masters, restored).await.context("perform by hand")?;
-    // The first master is the one whose manifest would make an empty directory a cluster of its own.
-    a_member_killed_at_every_step_of_its_way_comes_back(&masters, first, restored).await.context("rejoin")?;
+    ensure!(masters.created().await? == ["after", "before"]);
     masters.bed.shutdown().await
 }

@@ -3,11 +3,11 @@
 //! stand-ins; etcd, API server and the tool are real. Then all masters at once by `lifeboat restore`.
 
 use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use lifeboat_e2e::masters::{BUMP, BuildKind, EtcdStatusAnswer, LIFEBOAT, TestMasters, line_or};
+use lifeboat_e2e::masters::{BUMP, BuildKind, EtcdStatusAnswer, LIFEBOAT, TestMasters, with_api};
 use lifeboat_e2e::pages::{commands, enter_on_all, stop_by, type_commands};
 use lifeboat_e2e::restores::{ENDS, HostRestores};
 use lifeboat_e2e::wait::eventually;
@@ -35,10 +35,10 @@ const POD: &str = "k8s-etcd";
 const SERVES: Duration = Duration::from_secs(120);
 
 /// kubeadm's masters made into Kublr's, with the data that kubeadm's had.
-async fn build(line: EtcdLine) -> Result<TestMasters> {
+async fn build(name: &str) -> Result<TestMasters> {
     let dirs = ["/etc/kublr", "/mnt/backups", "/mnt/master-pd", "/opt/kublr/bin", "/srv/kubernetes", BIN, UNITS];
     let node_dirs = dirs.map(PathBuf::from).to_vec();
-    let options = TestbedOptions { etcd_line: line, node_dirs, ..TestbedOptions::named("kublr") };
+    let options = TestbedOptions { node_dirs, ..with_api(name, 3, EtcdLine::V3_6)? };
     let masters = TestMasters::start_on(options, BuildKind::Release).await?;
     let first = &masters.nodes()[0];
     let seed = "/root/seed.db";
@@ -61,7 +61,20 @@ async fn build(line: EtcdLine) -> Result<TestMasters> {
         masters.run_program(node, "bash", &args).await?.done().with_context(|| node.name.clone())?;
     }
     start(&masters).await?;
+    masters.create("before").await?;
     Ok(masters)
+}
+
+/// Backs up as the page says, copies the file to every node, and creates `after`. Returns etcd's status after that.
+async fn back_up(masters: &TestMasters) -> Result<EtcdStatusAnswer> {
+    let second = &masters.nodes()[1];
+    type_commands(masters, second, &commands(PAGE, "one master")).await?;
+    let made = std::fs::read_dir(second.path("/mnt/backups"))?.next().context("no backup was made")??.path();
+    for node in masters.nodes() {
+        std::fs::copy(&made, node.path(FILE))?;
+    }
+    masters.create("after").await?;
+    masters.told(&masters.nodes()[0]).await
 }
 
 /// The last step, and what it leads to.
@@ -94,11 +107,12 @@ async fn restore(masters: &TestMasters, on_first: &str, on_others: &str) -> Resu
     let [first, others @ ..] = masters.nodes() else { unreachable!("three masters") };
     stop_by(masters, PAGE, POD).await?;
     let said = type_commands(masters, first, &commands(PAGE, on_first)).await?;
-    let code = said.lines().find(|line| line.starts_with("order ")).context("no code is shown")?;
+    let code = masters.restore_code(first, &[]).await?;
+    ensure!(said.contains(&code), "{code} is not shown: {said}");
     for node in others {
         std::fs::copy(first.path(format!("{FILE}.order")), node.path(format!("{FILE}.order")))?;
         let other = type_commands(masters, node, &commands(PAGE, on_others)).await?;
-        ensure!(other.contains(code), "{code} is not shown by {}: {other}", node.name);
+        ensure!(other.contains(&code), "{code} is not shown by {}: {other}", node.name);
     }
     start(masters).await?;
     ensure!(masters.created().await? == ["before"]);
@@ -149,8 +163,11 @@ fn see_services(masters: &TestMasters) -> Result<()> {
 
 /// One master cannot stop its services. The others have, and hold them; once it is called off all have their old data
 /// back.
-async fn called_off(restore: &HostRestores<'_>) -> Result<()> {
-    let masters = restore.masters;
+#[tokio::test]
+async fn a_restore_cancelled_while_a_node_cannot_stop_its_services_is_rolled_back() -> Result<()> {
+    let masters = build("kublr-cancelled").await?;
+    let restore = HostRestores::back_up(&masters).await?;
+    masters.create("after").await?;
     let [first, second, third] = masters.nodes() else { unreachable!("three masters") };
     let before = masters.see_equal().await?;
     std::fs::write(third.path(STUCK), "")?;
@@ -159,91 +176,93 @@ async fn called_off(restore: &HostRestores<'_>) -> Result<()> {
         let is_stopped = |standing: &Value| standing["phase"] == "putting the new data in place";
         restore.wait_until(node, &id, "stopped services", ENDS, is_stopped).await?;
         // As a boot would, or somebody who knows of nothing.
-        type_commands(masters, node, &["service kublr start".to_owned(), "systemctl start docker".to_owned()]).await?;
+        type_commands(&masters, node, &["service kublr start".to_owned(), "systemctl start docker".to_owned()]).await?;
         ensure!(names(node, RUNNING)?.is_empty(), "{} run on {}", names(node, RUNNING)?.join(", "), node.name);
     }
     masters.run_program(first, LIFEBOAT, &["restore", "cancel"]).await?.done()?;
     restore.see_ended(&id, "RolledBack").await?;
     std::fs::remove_file(third.path(STUCK))?;
-    see_services(masters)?;
+    see_services(&masters)?;
     ensure!(masters.see_equal().await? == before, "another cluster");
     masters.bed.api_ready(SERVES).await?;
     ensure!(masters.created().await? == ["after", "before"], "{:?}", masters.created().await?);
-    Ok(())
+    masters.bed.shutdown().await
 }
 
-async fn all_new(restore: &HostRestores<'_>) -> Result<()> {
-    let masters = restore.masters;
+#[tokio::test]
+async fn all_nodes_are_restored_together_and_their_services_run_again() -> Result<()> {
+    let masters = build("kublr-together").await?;
+    let restore = HostRestores::back_up(&masters).await?;
+    masters.create("after").await?;
     let before = masters.told(&masters.nodes()[0]).await?;
     let id = restore.order_on_all(&[]).await?.id;
     println!("the API was away for {} s", restore.see_ended(&id, "Committed").await?);
-    see_services(masters)?;
+    see_services(&masters)?;
     ensure!(masters.see_equal().await? != before.cluster, "the old cluster still runs");
     ensure!(masters.told(&masters.nodes()[0]).await?.revision >= before.revision + BUMP);
     masters.bed.api_ready(SERVES).await?;
     ensure!(masters.created().await? == ["before"], "{:?}", masters.created().await?);
-    Ok(())
+    masters.bed.shutdown().await
 }
 
 #[tokio::test]
-async fn the_page_for_administrators_of_kublr_does_what_it_says() -> Result<()> {
-    let masters = build(line_or(EtcdLine::V3_6)?).await?;
-    let [first, second, third] = masters.nodes() else { unreachable!("three masters") };
-    ensure!(source(&masters, first).await? == "/etc/kublr/daemon.yaml");
-    ensure!(source(&masters, third).await? == "kublr validate");
-    masters.create("before").await?;
-    type_commands(&masters, second, &commands(PAGE, "one master")).await?;
-    let made = std::fs::read_dir(second.path("/mnt/backups"))?.next().context("no backup was made")??.path();
-    for node in masters.nodes() {
-        std::fs::copy(&made, node.path(FILE))?;
-    }
+async fn three_nodes_are_restored_from_a_file_as_the_page_says() -> Result<()> {
+    let masters = build("kublr-perform").await?;
+    ensure!(source(&masters, &masters.nodes()[0]).await? == "/etc/kublr/daemon.yaml");
+    ensure!(source(&masters, &masters.nodes()[2]).await? == "kublr validate");
+    let before = back_up(&masters).await?;
+    let after = restore(&masters, "restore, first master", "restore, other masters").await?;
+    ensure!(after.cluster != before.cluster && after.revision >= before.revision + BUMP, "{after:?} after {before:?}");
+    masters.bed.shutdown().await
+}
 
-    masters.create("after").await?;
-    let before = masters.told(first).await?;
-    let told = restore(&masters, "restore, first master", "restore, other masters").await?;
-    ensure!(told.cluster != before.cluster && told.revision >= before.revision + BUMP, "{told:?} after {before:?}");
-
-    // Through the pod: it knows neither token nor bump.
-    masters.create("after").await?;
-    let revision = told.revision;
+#[tokio::test]
+async fn kublrs_pod_restores_a_staged_file_and_leaves_no_obstacle_to_the_next_restore() -> Result<()> {
+    let masters = build("kublr-pod").await?;
+    let before = back_up(&masters).await?;
+    // Kublr's pod sets no new cluster token, and does not bump the revision.
     let stock = restore(&masters, "stage, first master", "stage, other masters").await?;
-    ensure!(stock.cluster == before.cluster && stock.revision < revision, "{stock:?} after {told:?}");
+    ensure!(stock.cluster == before.cluster && stock.revision < before.revision + BUMP, "{stock:?} after {before:?}");
     for node in masters.nodes() {
-        let names: Vec<_> = std::fs::read_dir(node.path(VOLUME))?.flatten().map(|entry| entry.file_name()).collect();
-        ensure!(!names.iter().any(|name| name == Path::new("restore.db").as_os_str()), "{names:?}");
+        ensure!(!node.path(VOLUME).join("restore.db").exists(), "restore.db is left on {}", node.name);
     }
-
-    // A member with damaged data is in a crash loop, until the pod is told. One without any would begin anew under its
-    // old ID, and run, where the others took longer than a second to say that they know it.
-    let old = masters.told(third).await?.member;
-    let database = third.path(VOLUME).join("member/snap/db");
-    std::fs::remove_file(&database)?;
-    std::fs::write(&database, "no database")?;
-    third.kill_pod(POD, Signal::KILL)?;
-    see_unheard(&masters, third).await.context("unheard")?;
-    let said = type_commands(&masters, third, &commands(PAGE, "damaged master")).await;
-    let said = said.with_context(|| third.pod_log_tail(POD))?;
-    ensure!(said.contains("reinitialized"), "{said}");
-    ensure!(masters.see_equal().await? == stock.cluster && masters.told(third).await?.member != old);
-
-    // What it leaves beside its restore.db hinders nothing later.
     masters.create("after").await?;
-    let told = restore(&masters, "restore, first master", "restore, other masters").await?;
-    ensure!(told.cluster != stock.cluster && told.revision >= stock.revision + BUMP, "{told:?} after {stock:?}");
+    let after = restore(&masters, "restore, first master", "restore, other masters").await?;
+    ensure!(after.cluster != stock.cluster && after.revision >= stock.revision + BUMP, "{after:?} after {stock:?}");
+    masters.bed.shutdown().await
+}
 
-    // Through the pod with the supervisor in it: it takes the place of the image's entry point, and obeys the order.
+/// The supervisor replaces the image's entry point, and follows the order.
+#[tokio::test]
+async fn the_supervisor_in_kublrs_pod_restores_a_staged_file() -> Result<()> {
+    let masters = build("kublr-supervisor").await?;
+    let before = back_up(&masters).await?;
     for node in masters.nodes() {
         type_commands(&masters, node, &commands(PAGE, "supervise, every master")).await?;
         wait_supervised(&masters, node).await?;
     }
-    masters.create("after").await?;
-    let supervised = restore(&masters, "stage, first master", "stage, other masters").await?;
-    ensure!(supervised.cluster != told.cluster && supervised.revision >= told.revision + BUMP, "{supervised:?}");
+    let after = restore(&masters, "stage, first master", "stage, other masters").await?;
+    ensure!(after.cluster != before.cluster && after.revision >= before.revision + BUMP, "{after:?} after {before:?}");
+    masters.bed.shutdown().await
+}
 
-    // All at once, by an executor on each.
-    let restore = HostRestores::back_up(&masters).await?;
-    masters.create("after").await?;
-    called_off(&restore).await.context("called off")?;
-    all_new(&restore).await.context("all new")?;
+#[tokio::test]
+async fn kublrs_pod_reinitializes_a_damaged_member() -> Result<()> {
+    let masters = build("kublr-member").await?;
+    let third = &masters.nodes()[2];
+    let before = masters.told(third).await?;
+    // With damaged data it is in a crash loop. Without any data it could start again under its old ID, if the others took
+    // longer than a second to say that they know it.
+    let database = third.path(VOLUME).join("member/snap/db");
+    std::fs::remove_file(&database)?;
+    std::fs::write(&database, "no database")?;
+    third.kill_pod(POD, Signal::KILL)?;
+    masters.wait_leader(&masters.nodes()[0]).await?;
+    see_unheard(&masters, third).await?;
+    let output = type_commands(&masters, third, &commands(PAGE, "damaged master")).await;
+    let output = output.with_context(|| third.pod_log_tail(POD))?;
+    // The answer of Kublr's pod is passed on.
+    ensure!(output.contains("reinitialized"), "{output}");
+    ensure!(masters.see_equal().await? == before.cluster && masters.told(third).await?.member != before.member);
     masters.bed.shutdown().await
 }

@@ -5,13 +5,26 @@
 use std::os::unix::fs::MetadataExt;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, ensure};
-use lifeboat_e2e::masters::{BuildKind, TestMasters, VOLUME, empty_volume, line_or, member_runs};
-use lifeboat_testbed::{EtcdLine, TestbedNode};
+use anyhow::{Context, Result, ensure};
+use lifeboat_e2e::masters::{
+    BuildKind, TestMasters, VOLUME, empty_volume, ensure_etcd_is_held, etcd_only, member_runs, with_api,
+};
+use lifeboat_e2e::wording::assert_wording;
+use lifeboat_testbed::{EtcdLine, TestbedNode, TestbedOptions};
 use serde_json::{Value, json};
 
 const SOON: Duration = Duration::from_secs(60);
+const LINE: EtcdLine = EtcdLine::V3_7;
 const REINITIALIZE: [&str; 5] = ["etcd", "reinitialize", "--wait", "-o", "json"];
+
+/// Supervised nodes that hold `kept`, and the ID of their cluster.
+async fn start(options: TestbedOptions) -> Result<(TestMasters, u64)> {
+    let masters = TestMasters::start_on(options, BuildKind::Release).await?;
+    masters.create("kept").await?;
+    masters.supervise(BuildKind::Release).await?;
+    let cluster = masters.see_equal().await?;
+    Ok((masters, cluster))
+}
 
 /// What is true of a member that came back.
 async fn see_back(masters: &TestMasters, node: &TestbedNode, cluster: u64, old: u64, result: &Value) -> Result<()> {
@@ -28,10 +41,15 @@ async fn see_back(masters: &TestMasters, node: &TestbedNode, cluster: u64, old: 
         let left = ["old", "before.db"].map(|name| run.join(name)).into_iter().find(|path| path.exists());
         ensure!(left.is_none() && run.join("end.json").exists(), "left behind: {left:?}");
     }
+    masters.bed.api_ready(2 * SOON).await?;
+    ensure!(masters.created().await? == ["kept"]);
     Ok(())
 }
 
-async fn unknown_commands_are_refused(masters: &TestMasters, node: &TestbedNode) -> Result<()> {
+#[tokio::test]
+async fn unknown_commands_are_refused() -> Result<()> {
+    let (masters, _) = start(etcd_only("member-unknown", 1, LINE)?).await?;
+    let node = &masters.nodes()[0];
     let pid = node.pod_pid("etcd");
     for (content, word) in [("defragment\n", "defragment"), ("reinitialize; reboot", "reinitialize; reboot")] {
         let seen = Instant::now();
@@ -44,10 +62,12 @@ async fn unknown_commands_are_refused(masters: &TestMasters, node: &TestbedNode)
         ensure!(!node.path(VOLUME).join("command").exists());
     }
     ensure!(node.pod_pid("etcd") == pid, "etcd's pod was restarted");
-    Ok(())
+    masters.bed.shutdown().await
 }
 
-async fn a_member_that_leads_comes_back(masters: &TestMasters, cluster: u64) -> Result<()> {
+#[tokio::test]
+async fn the_leader_comes_back_and_a_repeated_command_changes_nothing() -> Result<()> {
+    let (masters, cluster) = start(etcd_only("member-leader", 3, LINE)?).await?;
     let leader = masters.told(&masters.nodes()[0]).await?.leader;
     let mut leads = &masters.nodes()[0];
     for node in masters.nodes() {
@@ -56,17 +76,19 @@ async fn a_member_that_leads_comes_back(masters: &TestMasters, cluster: u64) -> 
         }
     }
     let result = masters.run(leads, &REINITIALIZE).await?.done()?.json()?;
-    see_back(masters, leads, cluster, leader, &result).await?;
+    see_back(&masters, leads, cluster, leader, &result).await?;
     // Whoever did not hear of it and asks again hears it now, and the member stays.
     let (member, said) = (masters.told(leads).await?.member, masters.run(leads, &REINITIALIZE).await?.done()?.json()?);
     ensure!(said == result, "{said:#}");
     ensure!(masters.told(leads).await?.member == member, "it was sent away again");
-    Ok(())
+    masters.bed.shutdown().await
 }
 
 /// The trap: the manifest of the first master lists that master alone, so emptied it would boot as a cluster of its
 /// own.
-async fn an_emptied_first_master_starts_nothing_until_it_is_told(masters: &TestMasters, cluster: u64) -> Result<()> {
+#[tokio::test]
+async fn an_emptied_first_node_starts_no_etcd_until_it_is_reinitialized() -> Result<()> {
+    let (masters, cluster) = start(with_api("member-emptied", 3, LINE)?).await?;
     let first = &masters.nodes()[0];
     let old = masters.told(first).await?.member;
     let manifest = std::fs::read_to_string(first.path("/etc/kubernetes/manifests/etcd.yaml"))?;
@@ -76,24 +98,34 @@ async fn an_emptied_first_master_starts_nothing_until_it_is_told(masters: &TestM
     empty_volume(first)?;
     let from = masters.log_end(first);
     first.start_pod("etcd").await?;
-    masters.wait_log(first, from, "etcd is not started: its data directory is empty", SOON).await?;
-    tokio::time::sleep(Duration::from_secs(3)).await;
+    masters.wait_log(first, from, "lifeboat etcd reinitialize", SOON).await?;
+    // An answer to a command shows that the supervisor has checked again, and still holds etcd.
+    std::fs::write(first.path(VOLUME).join("command"), "defragment\n")?;
+    masters.wait_json(first, "command-result", SOON, |result| result["outcome"] == "Refused").await?;
+    ensure_etcd_is_held(first)?;
     ensure!(!first.path(VOLUME).join("member").exists(), "an empty cluster was born");
     ensure!(masters.bed.etcdctl(first, &["endpoint", "status", "--command-timeout=1s"]).await.is_err());
     let result = masters.run(first, &REINITIALIZE).await?.done()?.json()?;
-    see_back(masters, first, cluster, old, &result).await?;
-    masters.bed.api_ready(SOON).await
+    see_back(&masters, first, cluster, old, &result).await?;
+    masters.bed.shutdown().await
 }
 
-async fn a_member_in_a_crash_loop_comes_back(masters: &TestMasters, node: &TestbedNode, cluster: u64) -> Result<()> {
+#[tokio::test]
+async fn a_member_in_a_crash_loop_comes_back() -> Result<()> {
+    let (masters, cluster) = start(etcd_only("member-damaged", 3, LINE)?).await?;
+    let node = &masters.nodes()[1];
     let old = masters.told(node).await?.member;
     masters.damage(node).await?;
     let result = masters.run(node, &REINITIALIZE).await?.done()?.json()?;
-    see_back(masters, node, cluster, old, &result).await
+    see_back(&masters, node, cluster, old, &result).await?;
+    masters.bed.shutdown().await
 }
 
 /// The supervisor of release 0.1 was killed after one of its records, and today's is started in its place.
-async fn what_the_release_before_began_ends(masters: &TestMasters, node: &TestbedNode, cluster: u64) -> Result<()> {
+#[tokio::test]
+async fn a_repair_that_the_supervisor_of_release_0_1_began_is_finished() -> Result<()> {
+    let (masters, cluster) = start(etcd_only("member-upgraded", 3, LINE)?).await?;
+    let node = &masters.nodes()[2];
     let others: Vec<String> = masters
         .nodes()
         .iter()
@@ -118,21 +150,21 @@ async fn what_the_release_before_began_ends(masters: &TestMasters, node: &Testbe
                 "begun": format!("2026-01-01T{begun}:00Z")});
         std::fs::write(left.join("journal"), journal.to_string())?;
         std::fs::write(volume.join("command"), "reinitialize\n")?;
-        std::fs::remove_file(volume.join("command-result"))?;
+        if volume.join("command-result").exists() {
+            std::fs::remove_file(volume.join("command-result"))?;
+        }
         node.start_pod("etcd").await?;
         let result = masters.wait_json(node, "command-result", SOON, |result| result["outcome"] == "Done").await?;
-        see_back(masters, node, cluster, if is_done { 1 } else { old }, &result).await?;
+        see_back(&masters, node, cluster, if is_done { 1 } else { old }, &result).await?;
         ensure!(!left.join("journal").exists() && !left.join("old").exists());
     }
-    Ok(())
+    masters.bed.shutdown().await
 }
 
-async fn of_two_at_once_one_runs(
-    masters: &TestMasters,
-    one: &TestbedNode,
-    other: &TestbedNode,
-    cluster: u64,
-) -> Result<()> {
+#[tokio::test]
+async fn of_two_members_that_ask_at_once_one_is_refused() -> Result<()> {
+    let (masters, cluster) = start(etcd_only("member-two", 3, LINE)?).await?;
+    let [_, one, other] = masters.nodes() else { unreachable!("three nodes") };
     let before = masters.members().await?;
     let again = [&REINITIALIZE[..], &["--again"]].concat();
     let (first, second) = tokio::join!(masters.run(one, &again), masters.run(other, &again));
@@ -142,58 +174,51 @@ async fn of_two_at_once_one_runs(
     for (node, said) in ended {
         let result = said.json()?;
         if said.code == 0 {
-            see_back(masters, node, cluster, before[&node.name], &result).await?;
+            see_back(&masters, node, cluster, before[&node.name], &result).await?;
         } else {
-            let words = result["message"].as_str().unwrap();
-            // By the lock, by the learner among the members, or because the other one is away already.
+            let message = result["message"].as_str().context("no message")?;
+            // Timing decides why: the lock, the learner among the members, or the other member being down.
             let reasons = ["re-initialised now", "one change of the members", "and there is 1"];
-            ensure!(reasons.iter().any(|reason| words.contains(reason)), "{words}");
+            ensure!(reasons.iter().any(|reason| message.contains(reason)), "{message}");
             ensure!(masters.members().await?[&node.name] == before[&node.name]);
         }
     }
-    Ok(())
+    masters.bed.shutdown().await
 }
 
-async fn while_another_one_holds_the_lock_it_is_refused(masters: &TestMasters, node: &TestbedNode) -> Result<()> {
-    const LOCK: &str = "lifeboat/reinitialize";
-    masters.bed.etcdctl(node, &["put", LOCK, "another-master 0123456789abcdef"]).await?;
-    masters.run(node, &REINITIALIZE).await?.refused(&["another-master is being re-initialised now"])?;
-    masters.bed.etcdctl(node, &["del", LOCK]).await.map(drop)
+/// Runs the command, which must be refused, and returns the message.
+async fn refusal(masters: &TestMasters, node: &TestbedNode) -> Result<String> {
+    let result = masters.run(node, &REINITIALIZE).await?.refused(&[])?.json()?;
+    ensure!(result["outcome"] == "Refused", "{result:#}");
+    result["message"].as_str().map(str::to_owned).context("no message")
 }
 
-async fn without_a_quorum_of_the_others_it_is_refused(masters: &TestMasters, cluster: u64) -> Result<()> {
-    let [first, second, third] = masters.nodes() else { unreachable!("three masters") };
+#[tokio::test]
+async fn a_repair_is_refused_while_another_node_holds_the_lock() -> Result<()> {
+    let (masters, _) = start(etcd_only("member-locked", 3, LINE)?).await?;
+    let (node, before) = (&masters.nodes()[1], masters.members().await?);
+    masters.bed.etcdctl(node, &["put", "lifeboat/reinitialize", "another-master 0123456789abcdef"]).await?;
+    assert_wording("reinitialize-locked", &refusal(&masters, node).await?);
+    ensure!(masters.members().await? == before);
+    masters.bed.shutdown().await
+}
+
+#[tokio::test]
+async fn a_repair_is_refused_unless_the_other_members_are_a_quorum() -> Result<()> {
+    let (masters, cluster) = start(etcd_only("member-quorum", 3, LINE)?).await?;
+    let [first, second, third] = masters.nodes() else { unreachable!("three nodes") };
     let before = masters.members().await?;
     let pid = second.pod_pid("etcd");
     third.stop_pod("etcd").await?;
-    let words = ["3 voting members need 2 healthy ones besides this one", "there is 1", &third.name];
-    masters.run(second, &REINITIALIZE).await?.refused(&words)?;
+    masters.wait_leader(second).await?;
+    assert_wording("reinitialize-one-other-is-down", &refusal(&masters, second).await?);
     first.stop_pod("etcd").await?;
-    masters.run(second, &REINITIALIZE).await?.refused(&["3 voting members need 2", "there are 0"])?;
+    assert_wording("reinitialize-both-others-are-down", &refusal(&masters, second).await?);
     ensure!(second.pod_pid("etcd") == pid, "etcd's pod was restarted");
     for node in [first, third] {
         node.start_pod("etcd").await?;
     }
     masters.bed.etcd_healthy(SOON).await?;
     ensure!(masters.see_equal().await? == cluster && masters.members().await? == before);
-    Ok(())
-}
-
-#[tokio::test]
-async fn a_member_leaves_and_comes_back_where_the_others_can_do_without_it() -> Result<()> {
-    let line = line_or(EtcdLine::V3_7)?;
-    let masters = TestMasters::supervised("reinitialize", line, BuildKind::Release).await?;
-    let [_, second, third] = masters.nodes() else { unreachable!("three masters") };
-    masters.create("kept").await?;
-    let cluster = masters.see_equal().await?;
-    unknown_commands_are_refused(&masters, third).await?;
-    while_another_one_holds_the_lock_it_is_refused(&masters, second).await?;
-    without_a_quorum_of_the_others_it_is_refused(&masters, cluster).await?;
-    a_member_that_leads_comes_back(&masters, cluster).await?;
-    a_member_in_a_crash_loop_comes_back(&masters, second, cluster).await?;
-    an_emptied_first_master_starts_nothing_until_it_is_told(&masters, cluster).await?;
-    what_the_release_before_began_ends(&masters, third, cluster).await?;
-    of_two_at_once_one_runs(&masters, second, third, cluster).await?;
-    ensure!(masters.created().await? == ["kept"]);
     masters.bed.shutdown().await
 }

@@ -4,9 +4,10 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use lifeboat_e2e::masters::{BuildKind, TestMasters, line_or};
+use lifeboat_e2e::masters::{BuildKind, TestMasters, with_api};
 use lifeboat_e2e::pages::{commands, type_commands};
 use lifeboat_e2e::wait::eventually;
+use lifeboat_e2e::wording::{assert_wording, assert_wording_with};
 use lifeboat_testbed::{EtcdLine, TestbedNode, TestbedOptions};
 use serde_json::Value;
 
@@ -56,7 +57,37 @@ struct Shop<'m> {
     node: &'m TestbedNode,
 }
 
+/// One node with the plugin, and the location that the page reads.
+async fn start(options: TestbedOptions) -> Result<TestMasters> {
+    let masters = TestMasters::start_on(options, BuildKind::Release).await?;
+    let node = &masters.nodes()[0];
+    let plugin = node.path("/opt/lifeboat/bin/kubectl-lifeboat");
+    std::os::unix::fs::symlink(BuildKind::Release.program("kubectl-lifeboat")?, plugin)?;
+    let location = node.path(LOCATION_FILE);
+    std::fs::create_dir_all(location.parent().context("a file")?)?;
+    std::fs::write(location, LOCATION)?;
+    node.mount_tmpfs("/root/shelf", "512m").await?;
+    Ok(masters)
+}
+
 impl Shop<'_> {
+    async fn back_up(&self) -> Result<()> {
+        self.enter(&[&format!("lifeboat backup create --location {LOCATION_FILE}")]).await.map(drop)
+    }
+
+    /// The standard output of a command that reads the opened backup.
+    async fn stdout(&self, command: &str) -> Result<String> {
+        self.enter(&[OPENED, &format!("{command} 2> /dev/null")]).await
+    }
+
+    /// The kinds and names of the objects that a command of the plugin would write.
+    async fn planned(&self, recover: &str) -> Result<Vec<String>> {
+        let list = self.stdout(&format!("{recover} -o json")).await?;
+        let list: Value = serde_json::from_str(&list)?;
+        let name = |item: &Value| Some(format!("{}/{}", item["kind"].as_str()?, item["metadata"]["name"].as_str()?));
+        list["items"].as_array().context("no items")?.iter().map(|item| name(item).context("no name")).collect()
+    }
+
     /// Types lines as the administrator; the first that fails is an error.
     async fn enter(&self, lines: &[&str]) -> Result<String> {
         let before = ["export KUBECONFIG=/etc/kubernetes/admin.conf", "cd /root"];
@@ -134,11 +165,11 @@ impl Shop<'_> {
         self.enter(&[&format!("setsid {line} > open.log 2>&1 < /dev/null & echo $! > open.pid")]).await?;
         let log = eventually("the backup to be open", MINUTE * 2, async || {
             let log = std::fs::read_to_string(self.node.path("/root/open.log"))?;
-            let is_over = log.contains("is open for reading") || log.contains("lifeboat: ");
+            let is_over = log.contains("LIFEBOAT_OPENED=") || log.contains("lifeboat: ");
             anyhow::Ok(is_over.then_some(log))
         })
         .await?;
-        ensure!(log.contains("is open for reading"), "{log}");
+        ensure!(log.contains("LIFEBOAT_OPENED="), "{log}");
         Ok(())
     }
 
@@ -153,26 +184,15 @@ const OPENED: &str = "eval \"$(grep export open.log)\"";
 
 #[tokio::test]
 async fn a_deleted_namespace_comes_back_once() -> Result<()> {
-    let options =
-        TestbedOptions { etcd_line: line_or(EtcdLine::V3_6)?, masters: 1, ..TestbedOptions::named("recover") };
-    let masters = TestMasters::start_on(options, BuildKind::Release).await?;
-    let node = &masters.nodes()[0];
-    std::os::unix::fs::symlink(
-        BuildKind::Release.program("kubectl-lifeboat")?,
-        node.path("/opt/lifeboat/bin").join("kubectl-lifeboat"),
-    )?;
-    let location = node.path(LOCATION_FILE);
-    std::fs::create_dir_all(location.parent().context("a file")?)?;
-    std::fs::write(location, LOCATION)?;
-    node.mount_tmpfs("/root/shelf", "512m").await?;
-    let shop = Shop { masters: &masters, node };
+    let masters = start(TestbedOptions { controller_manager: true, ..with_api("recover", 1, EtcdLine::V3_6)? }).await?;
+    let shop = Shop { masters: &masters, node: &masters.nodes()[0] };
     shop.encrypt_at_rest().await?;
     shop.fill().await?;
     let before = [shop.object("service/web").await?, shop.object("toy/bear").await?];
     shop.apply(CALLING).await?;
+    shop.back_up().await?;
     // Here the living cluster is rid of them, or no namespace could be deleted.
     shop.enter(&[
-        "lifeboat backup create --location /var/lib/lifeboat/locations/offsite/location.yaml",
         "kubectl delete validatingwebhookconfiguration strict",
         "until kubectl delete apiservice v1beta1.metrics.k8s.io; do sleep 0.2; done",
     ])
@@ -182,47 +202,60 @@ async fn a_deleted_namespace_comes_back_once() -> Result<()> {
     // While somebody still waits for a finalizer, nothing is put beside it.
     shop.enter(&["kubectl delete namespace shop --wait=false"]).await?;
     let look = typed("look");
-    let recover = [OPENED, look.last().context("no line")?];
-    let waits = "is still being deleted, and waits for shop.example.org/wrap";
-    eventually("the finalizer to be named", MINUTE, async || {
-        let said = shop.enter(&recover).await?;
-        ensure!(said.contains(waits) && said.contains("Nothing can be done yet"), "{said}");
-        anyhow::Ok(Some(()))
+    let recover = look.last().context("no line")?.as_str();
+    let held = eventually("the finalizer to be named", MINUTE, async || {
+        let output = shop.stdout(recover).await?;
+        ensure!(output.contains("shop.example.org/wrap"), "{output}");
+        anyhow::Ok(Some(output))
     })
     .await?;
+    assert_wording("recover-namespace-is-terminating", last_line(&held));
+    ensure!(shop.planned(recover).await?.is_empty(), "{held}");
     shop.enter(&["kubectl -n shop patch toy bear --type=merge -p '{\"metadata\": {\"finalizers\": null}}'"]).await?;
     shop.until("the namespace to be gone", "kubectl get namespace shop --ignore-not-found -o name", "").await?;
     shop.enter(&["kubectl delete crd toys.shop.example.org"]).await?;
 
-    let plan = shop.enter(&recover).await?;
-    for words in [
-        "CustomResourceDefinition toys.shop.example.org: needed by others",
-        "Job shop/report-1: it had ended",
-        "--approve",
+    let planned = shop.planned(recover).await?;
+    let has = |name: &str| planned.iter().any(|one| one == name);
+    ensure!(has("CustomResourceDefinition/toys.shop.example.org") && !has("Job/report-1"), "{planned:?}");
+    let plan = shop.stdout(recover).await?;
+    ensure!(plan.contains("--approve"), "{plan}");
+    for (snapshot, object) in [
+        ("recover-definition-is-needed", "CustomResourceDefinition toys.shop.example.org:"),
+        ("recover-job-had-finished", "Job shop/report-1:"),
     ] {
-        ensure!(plan.contains(words), "{words:?} is not in {plan}");
+        let line = plan.lines().find(|line| line.contains(object)).with_context(|| plan.clone())?;
+        assert_wording_with(snapshot, line, &[(r"report-1-\w+", "[POD]")]);
     }
     ensure!(
         shop.enter(&["kubectl get namespace shop --ignore-not-found -o name"]).await?.is_empty(),
         "a plan changed something"
     );
     let approve = format!("{} --bind-volumes", typed("recover").join("\n"));
-    let approve = [OPENED, approve.as_str()];
-    println!("{}", shop.enter(&approve).await?);
+    println!("{}", shop.enter(&[OPENED, &approve]).await?);
     see_shop(&shop, &before).await?;
-    let again = shop.enter(&approve).await?;
-    ensure!(again.contains("There is nothing to do"), "{again}");
-    let differs = shop.enter(&[OPENED, "kubectl lifeboat diff -n shop"]).await?;
-    ensure!(differs.trim() == "Nothing differs.", "{differs}");
-    see_a_reader_reads(&shop).await?;
+    ensure!(shop.planned(recover).await?.is_empty(), "something is left to recover");
+    assert_wording("recover-nothing-to-do", last_line(&shop.stdout(&approve).await?));
+    assert_wording("diff-no-difference", &shop.enter(&[OPENED, "kubectl lifeboat diff -n shop"]).await?);
+    masters.bed.shutdown().await
+}
 
-    // Killed, it leaves as little as when it is closed.
-    shop.enter(&["kill -KILL $(cat open.pid)"]).await?;
-    shop.see_nothing_left().await?;
-    shop.open().await?;
-    shop.enter(&["kill -INT $(cat open.pid)"]).await?;
-    shop.see_nothing_left().await?;
-    let log = std::fs::read_to_string(node.path("/root/open.log"))?;
+fn last_line(text: &str) -> &str {
+    text.trim_end().lines().last().unwrap_or_default()
+}
+
+#[tokio::test]
+async fn an_opened_backup_leaves_nothing_whether_it_is_killed_or_closed() -> Result<()> {
+    let masters = start(with_api("recover-closed", 1, EtcdLine::V3_6)?).await?;
+    let shop = Shop { masters: &masters, node: &masters.nodes()[0] };
+    shop.back_up().await?;
+    for signal in ["KILL", "INT"] {
+        shop.open().await?;
+        shop.enter(&[&format!("kill -{signal} $(cat open.pid)")]).await?;
+        shop.see_nothing_left().await?;
+    }
+    shop.until("the command to exit", "pgrep -fc '[b]ackup open' || true", "0").await?;
+    let log = std::fs::read_to_string(shop.node.path("/root/open.log"))?;
     ensure!(log.contains("nothing is left of the copy"), "{log}");
     masters.bed.shutdown().await
 }
@@ -250,7 +283,19 @@ async fn see_shop(shop: &Shop<'_>, before: &[Value; 2]) -> Result<()> {
     Ok(())
 }
 
-async fn see_a_reader_reads(shop: &Shop<'_>) -> Result<()> {
+#[tokio::test]
+async fn an_opened_backup_shows_encrypted_secrets_only_to_its_reader_and_takes_no_writes() -> Result<()> {
+    let masters = start(with_api("recover-reader", 1, EtcdLine::V3_6)?).await?;
+    let shop = Shop { masters: &masters, node: &masters.nodes()[0] };
+    shop.encrypt_at_rest().await?;
+    shop.enter(&[
+        "kubectl create namespace shop",
+        "kubectl -n shop create secret generic payment --from-literal=key=secret",
+    ])
+    .await?;
+    shop.apply(CALLING).await?;
+    shop.back_up().await?;
+    shop.open().await?;
     let read = "kubectl --kubeconfig $LIFEBOAT_OPENED -n shop get secret payment -o jsonpath='{.data.key}'";
     ensure!(shop.enter(&[OPENED, read]).await? == "c2VjcmV0", "the Secret cannot be read");
     let write = "kubectl --kubeconfig $LIFEBOAT_OPENED delete namespace shop 2>&1 || true";
@@ -261,5 +306,5 @@ async fn see_a_reader_reads(shop: &Shop<'_>) -> Result<()> {
                    2>&1 || true";
     let said = shop.enter(&[OPENED, foreign]).await?;
     ensure!(said.contains("Unauthorized") || said.contains("must be logged in"), "{said}");
-    Ok(())
+    masters.bed.shutdown().await
 }

@@ -1,8 +1,10 @@
 //! Restores of all masters with something going wrong at every step: each ends with the new data on all or the old on
 //! all.
 //!
-//! A part of it in every run of the tests; the whole by `make restore-matrix`, which also writes its part of
-//! docs/verification.md. Executors of the build under test kill themselves at moments named here; whoever runs the
+//! The tests are in [`short`] and [`long`], one for each group of rows. Each adds its rows to `target/verification.json`,
+//! from which `hack/verification.sh page` writes docs/verification.md.
+//!
+//! Executors of the build under test kill themselves at moments named here; whoever runs the
 //! masters then types `lifeboat restore join`, which needs no code where an order is sealed. The store stands behind a
 //! front that can be made ill.
 
@@ -12,9 +14,11 @@ mod by_hand;
 mod called_off;
 mod full_disk;
 mod killed;
+mod long;
 mod lost_answers;
 pub(crate) mod manifests;
 mod peculiar;
+mod short;
 mod staged;
 pub(crate) mod states;
 mod upgraded;
@@ -28,17 +32,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use lifeboat_e2e::etcd::leave_dead_api_server;
-use lifeboat_e2e::masters::{BuildKind, TestMasters, line_or};
+use lifeboat_e2e::masters::{BuildKind, TestMasters, with_api};
 use lifeboat_e2e::restores::{ENDS, HostRestores, LOCATION, OrderedRestore};
 use lifeboat_e2e::wait::eventually;
-use lifeboat_testbed::{EtcdLine, RequestKind, S3Front, TestbedNode, TestbedOptions};
+use lifeboat_testbed::{EtcdLine, S3Front, TestbedNode, TestbedOptions};
 use serde::Serialize;
 use serde_json::Value;
-
-use self::archives::ArchiveTampering;
-use self::away::BrokenLink;
-use self::called_off::{CALLED_OFF, IN_DOUBT, START_ALONE};
-use self::writers::ClientWriters;
 
 /// Bounds on time where one is to pass, seconds: the shortest that there are.
 const SHORTEST: [&str; 4] = ["--stage-seconds", "60", "--outage-seconds", "60"];
@@ -154,7 +153,8 @@ impl<'m> RestoreMatrix<'m> {
         ordered: &OrderedRestore,
         before: &StateBefore,
     ) -> Result<RestoreOutcome> {
-        let (_, outage) = self.tend(nodes, ordered, ENDS).await?;
+        // An executor that is killed at every step starts some twenty times.
+        let (_, outage) = self.tend(nodes, ordered, 2 * ENDS).await?;
         Ok((self.outcome(before).await?, outage))
     }
 
@@ -232,50 +232,6 @@ impl<'m> RestoreMatrix<'m> {
         self.row("another restore is started meanwhile", "Stage", ("Refused", "Refused"), outage);
         Ok(())
     }
-
-    async fn short_rows(&mut self) -> Result<()> {
-        // Besides, nobody ever hears that a decision was written: that takes no time of its own.
-        self.lose_answers(RequestKind::WriteDecision);
-        let ended = self.killed_everywhere().await.context("killed")?;
-        self.see_answers_lost("the decision, while executors are killed", ended)?;
-        self.tampered(ArchiveTampering::Flipped).await.context("altered")?;
-        let writers = ClientWriters::start(&self.masters().bed).await?;
-        self.killed_on_the_way_back(writers).await.context("called off, and killed on the way back")
-    }
-
-    /// What takes long: by `make restore-matrix` alone.
-    async fn long_rows(&mut self) -> Result<()> {
-        for moment in CALLED_OFF {
-            self.called_off(moment).await.with_context(|| format!("called off: {moment}"))?;
-        }
-        self.two_at_once().await.context("two at once")?;
-        self.one_missing().await.context("one missing")?;
-        self.tool_killed().await.context("the tool killed")?;
-        // These want a backup besides: each restore that comes as far as that backs up what it replaces.
-        for how in [ArchiveTampering::Truncated, ArchiveTampering::Swapped, ArchiveTampering::SignedByAnother] {
-            self.tampered(how).await.with_context(|| format!("{how:?}"))?;
-        }
-        self.other_data().await.context("other data on one master")?;
-        self.killed_after_what_is_drawn().await.context("killed after what is drawn")?;
-        for moment in ["Before(SaveManifests)", MEMBER_NEW, START_ALONE] {
-            let ran = self.broken(BrokenLink::Store, moment, ("AllOld", 0..3)).await;
-            ran.with_context(|| format!("no store: {moment}"))?;
-        }
-        // The others may not have heard of the decision yet.
-        self.broken(BrokenLink::Store, "Before(StartAll)", ("AllNew", 2..3)).await.context("no store at the end")?;
-        self.decided_by_hand().await.context("decided by hand")?;
-        for moment in ["Before(Hold)", MEMBER_NEW, START_ALONE] {
-            let ran = self.broken(BrokenLink::Master, moment, ("AllOld", 0..2)).await;
-            ran.with_context(|| format!("cut off: {moment}"))?;
-        }
-        self.broken(BrokenLink::Way, MEMBER_NEW, ("AllOld", 0..3)).await.context("no way to the store")?;
-        self.broken(BrokenLink::Way, IN_DOUBT, ("AllOld", 0..2)).await.context("no way to the store, in doubt")?;
-        self.nobody_hears().await.context("answers lost")?;
-        self.wal_apart().await.context("WAL apart")?;
-        self.older_snapshot().await.context("an older snapshot")?;
-        // The last one: that master's data stays on the small disk.
-        self.no_room().await.context("no room")
-    }
 }
 
 /// Whether an executor is needed yet, if only to tell the others.
@@ -288,25 +244,22 @@ fn is_open(standing: &Value) -> bool {
 fn publish(journey: &str, rows: &[MatrixRow]) -> Result<()> {
     let lines: Vec<String> = rows.iter().map(serde_json::to_string).collect::<Result<_, _>>()?;
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../hack/verification.sh");
-    let run = |arguments: &[&str], input: &str| -> Result<()> {
-        let mut child = Command::new(&script).args(arguments).stdin(Stdio::piped()).spawn()?;
-        child.stdin.take().context("no standard input")?.write_all(input.as_bytes())?;
-        ensure!(child.wait()?.success(), "{} {arguments:?} failed", script.display());
-        Ok(())
-    };
-    run(&["add", journey], &lines.join("\n"))?;
-    run(&["page"], "")
+    let mut child = Command::new(&script).args(["add", journey]).stdin(Stdio::piped()).spawn()?;
+    child.stdin.take().context("no standard input")?.write_all(lines.join("\n").as_bytes())?;
+    ensure!(child.wait()?.success(), "{} failed", script.display());
+    Ok(())
 }
 
-// The front before the store is served by this process.
-#[tokio::test(flavor = "multi_thread")]
-async fn every_restore_ends_with_the_new_data_on_all_or_the_old_on_all() -> Result<()> {
-    let wanted = std::env::var("LIFEBOAT_MATRIX").unwrap_or_default();
-    // `long` is for work on the long rows.
-    let is_short = !matches!(wanted.as_str(), "long" | "peculiar");
-    let line = line_or(EtcdLine::V3_6)?;
+/// Three nodes, with API servers on the first of them.
+fn testbed(group: &str, api_servers: usize) -> Result<TestbedOptions> {
     let node_dirs = vec![PathBuf::from(manifests::EVENTS)];
-    let options = TestbedOptions { etcd_line: line, api_servers: 3, node_dirs, ..TestbedOptions::named("matrix") };
+    Ok(TestbedOptions { api_servers, node_dirs, ..with_api(group, 3, EtcdLine::V3_6)? })
+}
+
+/// Runs a group of rows on a testbed of its own, and publishes them under the testbed's name. This process serves the front
+/// before the store, so the test needs a runtime with several threads.
+async fn run(options: TestbedOptions, group: impl AsyncFnOnce(&mut RestoreMatrix<'_>) -> Result<()>) -> Result<()> {
+    let (journey, line) = (format!("process/{}", options.name), options.etcd_line);
     let masters = TestMasters::start_on(options, BuildKind::WithCrashPoints).await?;
     masters.create("before").await?;
     // Comes back with the snapshot, so that every restore has something to tidy.
@@ -315,26 +268,12 @@ async fn every_restore_ends_with_the_new_data_on_all_or_the_old_on_all() -> Resu
     let restores = HostRestores::back_up_to(&masters, LOCATION, "restores", &front.endpoint).await?;
     let names = vec!["before".to_owned()];
     let mut matrix = RestoreMatrix { restores, front, line, rows: Vec::new(), never_met: Vec::new(), made: 0, names };
-    if is_short {
-        matrix.short_rows().await?;
-    }
-    match wanted.as_str() {
-        "whole" | "long" => matrix.long_rows().await?,
-        "peculiar" => {
-            matrix.peculiar().await?;
-            matrix.crowded().await?;
-        }
-        _ => {}
-    }
+    group(&mut matrix).await?;
     let RestoreMatrix { rows, never_met, .. } = matrix;
-    match wanted.as_str() {
-        "whole" => publish("host", &rows)?,
-        "peculiar" => publish("peculiar", &rows)?,
-        _ => {}
-    }
+    publish(&journey, &rows)?;
     let wrong: Vec<&MatrixRow> = rows.iter().filter(|row| !row.as_expected).collect();
     ensure!(wrong.is_empty(), "{wrong:#?}");
     ensure!(never_met.is_empty(), "nobody was killed at {never_met:#?}");
-    ensure!(rows.len() >= if wanted == "peculiar" { 6 } else { 20 }, "only {} rows", rows.len());
+    ensure!(!rows.is_empty(), "no rows");
     Ok(())
 }

@@ -1,7 +1,6 @@
 //! One member of three leaves and comes back by an EtcdRestore: its data damaged, its executor killed in the middle,
 //! the others never stopped. Refused with the arithmetic while the others cannot spare it, called off before anything
-//! is touched, and begun by one command on a master. Operator, agents, an API server on each master, real etcd with
-//! TLS.
+//! is touched, and begun by one command on a master.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -9,15 +8,28 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use lifeboat_e2e::cluster::{ClusterSetup, TestCluster, condition, is_condition};
-use lifeboat_e2e::masters::{LIFEBOAT, VOLUME, equip, line_or, member_runs};
+use lifeboat_e2e::masters::{BuildKind, LIFEBOAT, TestMasters, VOLUME, equip, member_runs, with_api};
 use lifeboat_e2e::stock_tools::run;
 use lifeboat_e2e::wait::eventually;
-use lifeboat_testbed::{EtcdLine, TestbedNode, TestbedOptions};
+use lifeboat_e2e::wording::assert_wording;
+use lifeboat_testbed::{EtcdLine, Testbed, TestbedNode};
 use serde_json::{Value, json};
 
 const MINUTE: Duration = Duration::from_secs(60);
 /// The key by which members keep each other from leaving at once.
 const LOCK: &str = "lifeboat/reinitialize";
+
+/// Three nodes whose agents may restore. Only the first has an API server.
+async fn start(name: &str) -> Result<TestCluster> {
+    let bed = with_api(name, 3, EtcdLine::V3_6)?;
+    let mut cluster =
+        TestCluster::start(ClusterSetup { etcd_line: bed.etcd_line, bed, ..ClusterSetup::named(name) }).await?;
+    equip(&cluster.bed, &cluster.binary("lifeboat"))?;
+    for node in cluster.node_names() {
+        cluster.start_agent_with(&node, &["--restore"]).await?;
+    }
+    Ok(cluster)
+}
 
 fn message(object: &Value) -> &str {
     condition(object, "Ready").and_then(|ready| ready["message"].as_str()).unwrap_or_default()
@@ -73,10 +85,10 @@ fn manifest(node: &TestbedNode) -> Result<String> {
     Ok(std::fs::read_to_string(node.path("/etc/kubernetes/manifests/etcd.yaml"))?)
 }
 
-fn lists_all(cluster: &TestCluster, node: &TestbedNode) -> Result<()> {
+fn lists_all(testbed: &Testbed, node: &TestbedNode) -> Result<()> {
     let text = manifest(node)?;
     let line = text.lines().find(|line| line.contains("--initial-cluster=")).context("no members")?;
-    ensure!(cluster.bed.nodes().iter().all(|one| line.contains(&format!("{}=https://", one.name))), "{text}");
+    ensure!(testbed.nodes().iter().all(|one| line.contains(&format!("{}=https://", one.name))), "{text}");
     ensure!(text.contains("--initial-cluster-state=existing"), "{text}");
     Ok(())
 }
@@ -111,9 +123,11 @@ fn executor_of(id: &str) -> Option<String> {
     })
 }
 
-async fn a_damaged_member_comes_back(cluster: &TestCluster) -> Result<()> {
+#[tokio::test]
+async fn a_damaged_member_comes_back_although_its_executor_is_killed() -> Result<()> {
+    let cluster = start("member-object").await?;
     let [first, damaged, third] = cluster.bed.nodes() else { unreachable!("three masters") };
-    let before = members(cluster, first).await?;
+    let before = members(&cluster, first).await?;
     damaged.stop_pod("etcd").await?;
     let database = damaged.path(VOLUME).join("member/snap/db");
     let mut bytes = std::fs::read(&database)?;
@@ -123,11 +137,13 @@ async fn a_damaged_member_comes_back(cluster: &TestCluster) -> Result<()> {
     let untouched = || [first, third].map(|node| node.pod_pid("etcd"));
     let pids = untouched();
 
-    create(cluster, "back", damaged).await?;
+    create(&cluster, "back", damaged).await?;
     let begun = Instant::now();
-    let plan = approve(cluster, "back").await?;
+    let plan = approve(&cluster, "back").await?;
     ensure!(plan["status"]["plan"]["blockers"].is_null(), "{plan:#}");
-    ensure!(message(&plan).contains("2 of the 2 other members are healthy"), "{plan:#}");
+    let quorum = plan["status"]["plan"]["member"]["quorum"].as_str().context("no quorum")?;
+    assert_wording("member-plan-quorum", quorum);
+    ensure!(message(&plan).contains(quorum), "{plan:#}");
     ensure!(plan["status"]["plan"]["member"]["databaseSize"].is_string(), "{plan:#}");
     kill_executor_at(damaged, "IntendStopped").await?;
     kill_executor_at(damaged, "IntendRemoved").await?;
@@ -137,62 +153,66 @@ async fn a_damaged_member_comes_back(cluster: &TestCluster) -> Result<()> {
     let shown = cluster.kubectl(&["get", "etcdr", "back"]).await?;
     ensure!(shown.contains("Member") && shown.contains("Restored"), "{shown}");
 
-    let after = members(cluster, first).await?;
+    let after = members(&cluster, first).await?;
     ensure!(after.len() == 3 && after[&damaged.name] != before[&damaged.name], "{before:?} {after:?}");
     ensure!(message(&done).contains(&format!("{:016x}", after[&damaged.name])), "{done:#}");
     ensure!(untouched() == pids, "the others were restarted");
-    see_equal(cluster).await?;
-    lists_all(cluster, damaged)?;
+    see_equal(&cluster).await?;
+    lists_all(&cluster.bed, damaged)?;
     let runs = member_runs(damaged);
     ensure!(!runs.is_empty() && runs.iter().all(|run| !run.join("old").exists()), "old data is left in {runs:?}");
-    cluster.bed.api_ready(MINUTE).await
+    cluster.shutdown().await
 }
 
-async fn without_a_quorum_of_the_others_nothing_can_be_approved(cluster: &TestCluster) -> Result<()> {
+#[tokio::test]
+async fn the_plan_is_blocked_unless_the_other_members_are_a_quorum() -> Result<()> {
+    let cluster = start("member-blocked").await?;
     let [_, second, third] = cluster.bed.nodes() else { unreachable!("three masters") };
     third.stop_pod("etcd").await?;
-    create(cluster, "refused", second).await?;
+    create(&cluster, "refused", second).await?;
     let refused = cluster.wait_for("etcdr", "refused", MINUTE, |r| is_condition(r, "PlanReady", "False")).await?;
-    let words = message(&refused);
-    ensure!(words.contains("NoQuorum: 3 voting members need 2") && words.contains(&third.name), "{refused:#}");
-    cluster.kubectl(&["delete", "etcdr", "refused"]).await?;
-    third.start_pod("etcd").await?;
-    cluster.bed.etcd_healthy(MINUTE).await
+    let summary = message(&refused);
+    ensure!(summary.contains("NoQuorum: 3 voting members need 2") && summary.contains(&third.name), "{refused:#}");
+    cluster.shutdown().await
 }
 
-async fn called_off_while_it_waits_for_its_turn(cluster: &TestCluster) -> Result<()> {
+#[tokio::test]
+async fn a_repair_that_waits_for_the_lock_can_be_cancelled() -> Result<()> {
+    let cluster = start("member-waits").await?;
     let [first, second, _] = cluster.bed.nodes() else { unreachable!("three masters") };
     let pid = second.pod_pid("etcd");
     cluster.bed.etcdctl(first, &["put", LOCK, "another-master 0123456789abcdef"]).await?;
-    create(cluster, "off", second).await?;
-    approve(cluster, "off").await?;
+    create(&cluster, "off", second).await?;
+    approve(&cluster, "off").await?;
+    // No field tells this wait from the step that it is part of.
     cluster.wait_for("etcdr", "off", MINUTE, |r| message(r).contains("waits for its turn")).await?;
     cluster.kubectl(&["patch", "etcdr", "off", "--type=merge", "-p", r#"{"spec":{"cancel":true}}"#]).await?;
     let ended = cluster.wait_for("etcdr", "off", MINUTE, |r| is_condition(r, "Failed", "True")).await?;
     ensure!(message(&ended).contains("it was called off"), "{ended:#}");
     ensure!(second.pod_pid("etcd") == pid, "etcd was restarted");
-    cluster.bed.etcdctl(first, &["del", LOCK]).await.map(drop)
+    cluster.shutdown().await
 }
 
 /// The manifest of the first master lists that one alone; no supervisor is there.
-async fn one_command_on_the_first_master_does_it_too(cluster: &TestCluster) -> Result<()> {
-    let [first, second, _] = cluster.bed.nodes() else { unreachable!("three masters") };
-    let before = members(cluster, second).await?;
+#[tokio::test]
+async fn one_command_repairs_the_first_member_without_a_supervisor() -> Result<()> {
+    let masters = TestMasters::start_on(with_api("member-command", 3, EtcdLine::V3_6)?, BuildKind::Release).await?;
+    let first = &masters.nodes()[0];
+    let before = masters.members().await?;
     ensure!(!manifest(first)?.contains("--initial-cluster-state=existing"));
-    let args = ["etcd", "reinitialize", "--wait", "-o", "json"];
-    let output = first.command(LIFEBOAT).args(args).output().await?;
-    ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let result: Value = serde_json::from_slice(&output.stdout)?;
-    println!("{}", result["message"]);
+    let result = masters.run(first, &["etcd", "reinitialize", "--wait", "-o", "json"]).await?.done()?.json()?;
     ensure!(result["outcome"] == "Done", "{result:#}");
-    ensure!(members(cluster, second).await?[&first.name] != before[&first.name]);
-    see_equal(cluster).await?;
-    lists_all(cluster, first)?;
-    cluster.bed.api_ready(MINUTE).await
+    masters.see_equal().await?;
+    ensure!(masters.members().await?[&first.name] != before[&first.name]);
+    lists_all(&masters.bed, first)?;
+    masters.bed.api_ready(2 * MINUTE).await?;
+    masters.bed.shutdown().await
 }
 
 /// The run of an object, by the supervisor in etcd's pod: told step by step, and called off.
-async fn under_the_supervisor_it_is_told_and_called_off_too(cluster: &TestCluster) -> Result<()> {
+#[tokio::test]
+async fn a_supervised_repair_reports_its_step_and_succeeds_after_a_cancelled_one() -> Result<()> {
+    let cluster = start("member-supervised").await?;
     let [first, _, third] = cluster.bed.nodes() else { unreachable!("three masters") };
     let installed = third.command(LIFEBOAT).args(["etcd-pod", "install"]).output().await?;
     ensure!(installed.status.success(), "{}", String::from_utf8_lossy(&installed.stderr));
@@ -204,9 +224,9 @@ async fn under_the_supervisor_it_is_told_and_called_off_too(cluster: &TestCluste
     })
     .await?;
     cluster.bed.etcd_healthy(MINUTE).await?;
-    let before = members(cluster, first).await?;
-    create(cluster, "supervised", third).await?;
-    approve(cluster, "supervised").await?;
+    let before = members(&cluster, first).await?;
+    create(&cluster, "supervised", third).await?;
+    approve(&cluster, "supervised").await?;
     let journal = async |record: &str| {
         eventually(&format!("the record {record}"), MINUTE, async || {
             let stands =
@@ -228,32 +248,14 @@ async fn under_the_supervisor_it_is_told_and_called_off_too(cluster: &TestCluste
     let ended = cluster.wait_for("etcdr", "supervised", MINUTE, |r| is_condition(r, "Failed", "True")).await?;
     ensure!(message(&ended).contains("it was called off"), "{ended:#}");
     cluster.bed.etcd_healthy(MINUTE).await?;
-    ensure!(members(cluster, first).await? == before, "a member was changed");
+    ensure!(members(&cluster, first).await? == before, "a member was changed");
 
-    create(cluster, "supervised-again", third).await?;
-    approve(cluster, "supervised-again").await?;
+    create(&cluster, "supervised-again", third).await?;
+    approve(&cluster, "supervised-again").await?;
     let done =
         cluster.wait_for("etcdr", "supervised-again", 2 * MINUTE, |r| is_condition(r, "Complete", "True")).await?;
     println!("{}", message(&done));
-    ensure!(members(cluster, first).await?[&third.name] != before[&third.name]);
-    see_equal(cluster).await
-}
-
-#[tokio::test]
-async fn one_member_comes_back_by_an_object_and_the_others_go_on() -> Result<()> {
-    let line = line_or(EtcdLine::V3_6)?;
-    let bed = TestbedOptions { api_servers: 3, ..TestbedOptions::default() };
-    let mut cluster =
-        TestCluster::start(ClusterSetup { etcd_line: line, bed, ..ClusterSetup::named("one-member") }).await?;
-    equip(&cluster.bed, &cluster.binary("lifeboat"))?;
-    for node in cluster.node_names() {
-        cluster.start_agent_with(&node, &["--restore"]).await?;
-    }
-    a_damaged_member_comes_back(&cluster).await.context("damaged")?;
-    without_a_quorum_of_the_others_nothing_can_be_approved(&cluster).await.context("without a quorum")?;
-    called_off_while_it_waits_for_its_turn(&cluster).await.context("called off")?;
-    under_the_supervisor_it_is_told_and_called_off_too(&cluster).await.context("under the supervisor")?;
-    // The last: the operator loses the API server that it speaks to.
-    one_command_on_the_first_master_does_it_too(&cluster).await.context("by one command")?;
+    ensure!(members(&cluster, first).await?[&third.name] != before[&third.name]);
+    see_equal(&cluster).await?;
     cluster.shutdown().await
 }

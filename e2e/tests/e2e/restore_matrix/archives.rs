@@ -92,7 +92,6 @@ impl RestoreMatrix<'_> {
         match how {
             ArchiveTampering::Flipped => bytes[middle] ^= 1,
             ArchiveTampering::Truncated => bytes.truncate(middle),
-            // Each restore that came as far backed up what it was to replace.
             ArchiveTampering::Swapped => bytes = std::fs::read(stored(".db.zst", false)?)?,
             ArchiveTampering::SignedByAnother => {
                 let other = std::fs::read(stored("/manifest.json", false)?)?;

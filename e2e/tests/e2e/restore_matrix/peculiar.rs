@@ -3,10 +3,10 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use lifeboat_e2e::etcd::connect;
 use lifeboat_e2e::restores::{ENDS, HostRestores, LOCATION, OrderedRestore};
-use lifeboat_e2e::stock_tools::{mend_tools, wear_out_tools};
+use lifeboat_e2e::stock_tools::wear_out_tools;
 
 use super::manifests::{SERVES, by_ipv6_loopback, change, keep_events_apart};
 use super::states::{AS_ROOT, enable_users, let_back_up, while_corrupt};
@@ -22,22 +22,8 @@ const FILLING: (usize, usize) = (1 << 20, 120);
 type BackedUp<'m> = (HostRestores<'m>, Vec<String>);
 
 impl<'m> RestoreMatrix<'m> {
-    /// One after the other; what was backed up for all is what later restores go back to.
-    pub async fn peculiar(&mut self) -> Result<()> {
-        self.always_fails().await.context("a step that always fails")?;
-        self.ipv6().await.context("IPv6")?;
-        self.alarmed().await.context("the alarm CORRUPT")?;
-        self.with_users().await.context("users")
-    }
-
-    /// What changes the masters for good, so that no other row comes after it.
-    pub async fn crowded(&mut self) -> Result<()> {
-        self.filled().await.context("a full quota")?;
-        self.events_apart().await.context("a second etcd")
-    }
-
     /// All go on as they were as soon as that is plain, and the master says why.
-    async fn always_fails(&mut self) -> Result<()> {
+    pub async fn always_fails(&mut self) -> Result<()> {
         let before = self.before().await?;
         let all = self.all();
         wear_out_tools(all[2])?;
@@ -45,7 +31,6 @@ impl<'m> RestoreMatrix<'m> {
         let ordered = self.restores.order_on_all(&LONG).await?;
         let (_, outage) = self.tend(&all, &ordered, AT_ONCE).await?;
         let took = begun.elapsed();
-        mend_tools(all[2])?;
         let outcome = self.outcome(&before).await?;
         let standing = self.restores.standing(all[2], &ordered.id).await?;
         ensure!(standing["why"].to_string().contains("worn out"), "{standing:#}");
@@ -54,18 +39,12 @@ impl<'m> RestoreMatrix<'m> {
         Ok(())
     }
 
-    async fn ipv6(&mut self) -> Result<()> {
-        let node = self.all()[1];
-        by_ipv6_loopback(node).await?;
-        self.restored("a master's etcd and API server meet at [::1]").await?;
-        for pod in ["etcd", "kube-apiserver"] {
-            change(node, pod, |text| text.replace("https://[::1]:2379", "https://127.0.0.1:2379")).await?;
-        }
-        self.serve().await
+    pub async fn ipv6(&mut self) -> Result<()> {
+        by_ipv6_loopback(self.all()[1]).await?;
+        self.restored("a master's etcd and API server meet at [::1]").await
     }
 
-    /// It runs on throughout, and stays.
-    async fn events_apart(&mut self) -> Result<()> {
+    pub async fn events_apart(&mut self) -> Result<()> {
         let all = self.all();
         for node in &all {
             keep_events_apart(node).await?;
@@ -77,7 +56,7 @@ impl<'m> RestoreMatrix<'m> {
         Ok(())
     }
 
-    async fn alarmed(&mut self) -> Result<()> {
+    pub async fn alarmed(&mut self) -> Result<()> {
         let names = self.masters().created().await?;
         let taken = while_corrupt(self.masters(), self.back_up()).await?;
         self.restored_from((taken, names), "the backup was made under the alarm CORRUPT").await?;
@@ -87,7 +66,7 @@ impl<'m> RestoreMatrix<'m> {
     }
 
     /// They come back with the backup, and the new etcd asks who it is that looks after it.
-    async fn with_users(&mut self) -> Result<()> {
+    pub async fn with_users(&mut self) -> Result<()> {
         let names = self.masters().created().await?;
         enable_users(self.masters()).await?;
         let_back_up(self.masters()).await?;
@@ -97,7 +76,7 @@ impl<'m> RestoreMatrix<'m> {
     }
 
     /// etcd takes it, and the plan says beforehand what to raise.
-    async fn filled(&mut self) -> Result<()> {
+    pub async fn filled(&mut self) -> Result<()> {
         let all = self.all();
         let mut client = connect(all[0]).await?;
         let (size, count) = FILLING;
@@ -119,17 +98,10 @@ impl<'m> RestoreMatrix<'m> {
         }
         let plan = taken.start(all[0], &["-o", "json"]).await?.done()?.json()?;
         ensure!(plan["warnings"].to_string().contains("--quota-backend-bytes"), "{plan:#}");
-        self.restored_from((taken, names), "the data fills etcd's quota").await?;
-        for node in &all {
-            change(node, "etcd", |text| text.replace(&flag, "")).await?;
-            self.masters().bed.etcd_healthy(SERVES).await?;
-        }
-        self.masters().bed.etcdctl(all[0], &["alarm", "disarm"]).await?;
-        self.masters().bed.etcdctl(all[0], &["del", "--prefix", "filling/"]).await?;
-        self.serve().await
+        self.restored_from((taken, names), "the data fills etcd's quota").await
     }
 
-    async fn back_up(&self) -> Result<HostRestores<'m>> {
+    pub async fn back_up(&self) -> Result<HostRestores<'m>> {
         HostRestores::back_up_to(self.masters(), LOCATION, "restores", &self.front.endpoint).await
     }
 

@@ -24,7 +24,6 @@ pub async fn while_corrupt<T>(masters: &TestMasters, back_up: impl Future<Output
 }
 
 /// Has a backup taken while etcd doubts the first member alone.
-#[allow(dead_code, reason = "each test file uses a part of it")]
 pub async fn while_first_is_doubted<T>(masters: &TestMasters, back_up: impl Future<Output = Result<T>>) -> Result<T> {
     let first = masters.told(&masters.nodes()[0]).await?.member;
     while_raised(masters, &[first], back_up).await

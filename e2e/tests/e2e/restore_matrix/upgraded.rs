@@ -1,6 +1,6 @@
 //! A snapshot of the minor version before that of the etcds that are to run it.
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use lifeboat_e2e::masters::MANIFESTS_OFF;
 use lifeboat_e2e::restores::ENDS;
 use lifeboat_testbed::{EtcdLine, TestbedNode};
@@ -8,13 +8,9 @@ use lifeboat_testbed::{EtcdLine, TestbedNode};
 use super::{PATIENT, RestoreMatrix};
 
 impl RestoreMatrix<'_> {
-    /// All masters get the next version of etcd, one after the other, and go back to what the last one wrote. They keep
-    /// the new version.
+    /// All masters get the next version of etcd, one after the other, and go back to what the last one wrote.
     pub async fn older_snapshot(&mut self) -> Result<()> {
-        let Some(next) = EtcdLine::ALL.into_iter().skip_while(|line| *line != self.line).nth(1) else {
-            println!("left out: no version of etcd here is newer than {}", self.line);
-            return Ok(());
-        };
+        let next = EtcdLine::ALL.into_iter().skip_while(|line| *line != self.line).nth(1).context("no newer etcd")?;
         for node in self.all() {
             self.upgrade(node, next).await?;
         }

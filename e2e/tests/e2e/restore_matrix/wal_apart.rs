@@ -3,7 +3,6 @@
 
 use anyhow::{Context, Result, ensure};
 use lifeboat_e2e::masters::{MANIFESTS_OFF, VOLUME};
-use lifeboat_e2e::restores::ENDS;
 
 use super::called_off::START_ALONE;
 use super::killed::owned;
@@ -13,12 +12,11 @@ use super::{MEMBER_NEW, RestoreMatrix};
 const WAL: &str = "/var/lib/etcd/wal";
 /// What etcd's manifest says, and what it says besides.
 const ARGUMENTS: [&str; 2] = ["    - --data-dir=/var/lib/etcd\n", "    - --wal-dir=/var/lib/etcd/wal\n"];
-const CLIENTS: [&str; 2] = ["kube-apiserver", "kube-controller-manager"];
 
 impl RestoreMatrix<'_> {
     /// Killed around the exchange of the WAL, there and back.
     pub async fn wal_apart(&mut self) -> Result<()> {
-        self.move_wal(true).await.context("out of the data")?;
+        self.move_wal().await?;
         let there = [
             owned(&["Before(Exchange { tree: Wal, to: New })"]),
             owned(&["After(Exchange { tree: Wal, to: New })"]),
@@ -29,32 +27,24 @@ impl RestoreMatrix<'_> {
             owned(&["Before(Exchange { tree: Wal, to: Old })"]),
             owned(&["After(Exchange { tree: Member, to: Old })", "After(Exchange { tree: Wal, to: Old })"]),
         ];
-        self.call_off(START_ALONE, &back).await?;
-        self.move_wal(false).await.context("back into the data")
+        self.call_off(START_ALONE, &back).await.map(drop)
     }
 
-    /// Has every etcd keep its WAL apart, or within its data again.
-    async fn move_wal(&self, is_apart: bool) -> Result<()> {
+    /// Has every etcd keep its WAL apart.
+    async fn move_wal(&self) -> Result<()> {
         let masters = self.masters();
         let [data, wal] = ARGUMENTS;
         let both = format!("{data}{wal}");
         masters.stop_all().await?;
         for node in masters.nodes() {
-            let (within, apart) = (node.path(VOLUME).join("member/wal"), node.path(WAL));
-            let (from, to) = if is_apart { (within, apart) } else { (apart, within) };
+            let (from, to) = (node.path(VOLUME).join("member/wal"), node.path(WAL));
             std::fs::rename(&from, &to).with_context(|| from.display().to_string())?;
             let manifest = node.path(MANIFESTS_OFF).join("etcd.yaml");
             let text = std::fs::read_to_string(&manifest)?;
-            let (old, new) = if is_apart { (data, both.as_str()) } else { (both.as_str(), data) };
-            ensure!(text.matches(old).count() == 1, "{text}");
-            std::fs::write(&manifest, text.replace(old, new))?;
+            ensure!(text.matches(data).count() == 1, "{text}");
+            std::fs::write(&manifest, text.replace(data, &both))?;
         }
         masters.start_etcd().await?;
-        for node in masters.nodes() {
-            for pod in CLIENTS {
-                node.start_pod(pod).await?;
-            }
-        }
-        masters.bed.api_ready(ENDS).await
+        masters.start_api().await
     }
 }
