@@ -8,9 +8,11 @@ use anyhow::{Context, Result, bail};
 use lifeboat_testbed::{EtcdLine, ManagedProcess, S3Front, Testbed, TestbedNode, TestbedOptions};
 use serde_json::{Value, json};
 
-use crate::api;
+use crate::api::AdminApi;
 use crate::manifests::S3Objects;
 use crate::masters::{BuildKind, CRASH_FILE, equip};
+use crate::shared::SharedLease;
+use crate::steps::LIMIT;
 use crate::wait::eventually;
 
 /// Namespace that Lifeboat is installed in. Not its default, so that nothing depends on the name.
@@ -64,6 +66,32 @@ impl ClusterSetup {
         let (name, build) = (name.into(), BuildKind::Release);
         Self { name, etcd_line, operators: 1, dir: None, namespace, restores: false, build, bed }
     }
+
+    /// Three nodes without a controller manager, which only namespace deletion, workloads and aggregated roles need.
+    pub fn three_nodes(name: &str) -> Self {
+        let bed = TestbedOptions { controller_manager: false, start_timeout: LIMIT, ..TestbedOptions::default() };
+        Self { bed, ..Self::named(name) }
+    }
+
+    /// As [`Self::three_nodes`], if one other node is enough.
+    pub fn two_nodes(name: &str) -> Self {
+        let mut setup = Self::three_nodes(name);
+        setup.bed.masters = 2;
+        setup
+    }
+
+    /// The cheapest cluster: one node, without a controller manager.
+    pub fn one_node(name: &str) -> Self {
+        let mut setup = Self::three_nodes(name);
+        setup.bed.masters = 1;
+        setup
+    }
+
+    /// A complete control plane on every node, with agents that may restore it and open backups.
+    pub fn restorable(name: &str, nodes: usize) -> Self {
+        let bed = TestbedOptions { masters: nodes, api_servers: nodes, start_timeout: LIMIT, ..Default::default() };
+        Self { restores: true, bed, ..Self::named(name) }
+    }
 }
 
 /// A cluster with Lifeboat at work. Everything ends with [`TestCluster::shutdown`], or when it is dropped.
@@ -74,6 +102,9 @@ pub struct TestCluster {
     pub agents: BTreeMap<String, ManagedProcess>,
     binaries: PathBuf,
     restores: bool,
+    pub(crate) api: AdminApi,
+    /// Set if other tests use this cluster too.
+    pub(crate) lease: Option<SharedLease>,
 }
 
 pub(crate) fn workspace() -> PathBuf {
@@ -90,7 +121,7 @@ impl TestCluster {
         let binaries = build.directory();
         let buckets = vec![BUCKET.to_owned()];
         let bed = Testbed::start(TestbedOptions { name, etcd_line, dir, buckets, ..bed }).await?;
-        let mut cluster = Self { bed, namespace, operators: vec![], agents: BTreeMap::new(), binaries, restores };
+        let mut cluster = Self::on_testbed(bed, namespace, binaries, restores);
         std::fs::create_dir(cluster.shared_dir())?;
         std::fs::create_dir(cluster.pod_only_dir())?;
         if restores {
@@ -105,6 +136,11 @@ impl TestCluster {
         }
         cluster.wait_members_ready().await?;
         Ok(cluster)
+    }
+
+    pub(crate) fn on_testbed(bed: Testbed, namespace: String, binaries: PathBuf, restores: bool) -> Self {
+        let api = AdminApi::new(&bed, &namespace);
+        Self { bed, namespace, operators: vec![], agents: BTreeMap::new(), binaries, restores, api, lease: None }
     }
 
     pub fn node_names(&self) -> Vec<String> {
@@ -138,7 +174,7 @@ impl TestCluster {
         let (definitions, rest): (Vec<_>, Vec<_>) =
             kept.into_iter().partition(|object| object["kind"] == "CustomResourceDefinition");
         self.apply_list(definitions).await?;
-        self.bed.kubectl(&["wait", "--for=condition=Established", "crd", "--all", "--timeout=30s"]).await?;
+        self.bed.kubectl(&["wait", "--for=condition=Established", "crd", "--all", "--timeout=100s"]).await?;
         self.apply_list(rest).await
     }
 
@@ -151,6 +187,9 @@ impl TestCluster {
 
     /// `kubectl apply` of an object; a default namespace is Lifeboat's.
     pub async fn apply(&self, object: &Value) -> Result<String> {
+        if let Some(applied) = self.api.apply(object).await? {
+            return Ok(applied);
+        }
         let args = ["-n", &self.namespace, "apply", "--server-side", "--force-conflicts", "-f", "-"];
         self.bed.kubectl_with_input(&args, &object.to_string()).await
     }
@@ -164,12 +203,14 @@ impl TestCluster {
 
     /// One object as JSON; `None` where it does not exist.
     pub async fn get(&self, resource: &str, name: &str) -> Result<Option<Value>> {
-        api::get(&self.bed, &self.namespace, resource, name).await
+        self.api.get(resource, name).await
     }
 
-    /// Every object of a resource.
+    /// Every object of a resource; on a shared cluster, those of this test.
     pub async fn list(&self, resource: &str) -> Result<Vec<Value>> {
-        api::list(&self.bed, &self.namespace, resource).await
+        let mut objects = self.api.list(resource, "").await?;
+        objects.retain(|object| resource == "etcdm" || self.lease.as_ref().is_none_or(|lease| lease.covers(object)));
+        Ok(objects)
     }
 
     /// Waits until an object is as `good` wants it, and gives it.
@@ -209,7 +250,7 @@ impl TestCluster {
     /// Applies a working location and waits until it is Ready.
     pub async fn create_location(&self, name: &str) -> Result<()> {
         self.apply(&self.s3_objects(name, name).all()).await?;
-        self.wait_for("etcdbl", name, Duration::from_secs(60), |l| is_condition(l, "Ready", "True")).await?;
+        self.wait_for("etcdbl", name, LIMIT, |l| is_condition(l, "Ready", "True")).await?;
         Ok(())
     }
 
@@ -219,7 +260,7 @@ impl TestCluster {
         self.bed.s3().create_bucket(name)?;
         let objects = S3Objects { endpoint: &front.endpoint, bucket: name, ..self.s3_objects(name, name) };
         self.apply(&objects.all()).await?;
-        self.wait_for("etcdbl", name, Duration::from_secs(60), |l| is_condition(l, "Ready", "True")).await?;
+        self.wait_for("etcdbl", name, LIMIT, |l| is_condition(l, "Ready", "True")).await?;
         Ok(front)
     }
 
@@ -236,9 +277,8 @@ impl TestCluster {
             let class = if spec["s3"]["storageClass"].is_null() { json!("STANDARD") } else { Value::Null };
             json!({"spec": {"s3": {"storageClass": class}}})
         };
-        self.kubectl(&["patch", "etcdbl", name, "--type=merge", "-p", &patch.to_string()]).await?;
-        let generation = self.get("etcdbl", name).await?.context("no such location")?["metadata"]["generation"].clone();
-        self.wait_for("etcdbl", name, Duration::from_secs(120), |location| {
+        let generation = self.patch("etcdbl", name, &patch).await?["metadata"]["generation"].take();
+        self.wait_for("etcdbl", name, LIMIT, |location| {
             let pass = &location["status"]["catalog"];
             location["status"]["observedGeneration"] == generation
                 && pass["fullPassTime"].is_string()
@@ -407,13 +447,16 @@ impl TestCluster {
     /// Waits until the operator calls every member ready.
     pub async fn wait_members_ready(&self) -> Result<()> {
         for node in self.node_names() {
-            self.wait_for("etcdm", &node, Duration::from_secs(60), |m| is_condition(m, "Ready", "True")).await?;
+            self.wait_for("etcdm", &node, LIMIT, |m| is_condition(m, "Ready", "True")).await?;
         }
         Ok(())
     }
 
     /// The ends of the logs of everything of ours, for an error message.
     pub fn log_tails(&self) -> String {
+        if self.lease.is_some() {
+            return self.shared_log_lines();
+        }
         self.operators
             .iter()
             .chain(self.agents.values())
@@ -421,8 +464,11 @@ impl TestCluster {
             .collect()
     }
 
-    /// Ends everything.
+    /// Ends everything; on a shared cluster, deletes the objects of this test.
     pub async fn shutdown(mut self) -> Result<()> {
+        if self.lease.is_some() {
+            return self.delete_own_objects().await;
+        }
         for process in self.operators.iter_mut().chain(self.agents.values_mut()) {
             process.terminate(Duration::from_secs(10)).await?;
         }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use serde_json::json;
 use tokio::process::Command;
 
@@ -31,7 +31,7 @@ pub struct CommandLine {
 impl CommandLine {
     /// Writes `location.yaml` and `keys` into a directory of the testbed that is the location's own.
     pub fn set_up(cluster: &TestCluster, objects: &S3Objects<'_>) -> Result<Self> {
-        let dir = cluster.bed.dir().join("cli").join(objects.bucket);
+        let dir = cluster.bed.dir().join("cli").join(objects.name);
         std::fs::create_dir_all(&dir)?;
         let mut location = objects.location();
         location["spec"]["s3"]["credentialsFile"] = json!("keys");
@@ -86,6 +86,12 @@ impl CommandLine {
         command.env_clear().current_dir(&self.dir).stdin(Stdio::null());
         command
     }
+}
+
+/// Expects that a command failed because the archive is corrupt. Which check finds the damage depends on the data.
+pub fn expect_corrupt((code, said): CommandOutput) -> Result<()> {
+    ensure!(code == Some(1) && said.contains("corrupt"), "{code:?} {said}");
+    Ok(())
 }
 
 async fn said(mut command: Command) -> Result<CommandOutput> {

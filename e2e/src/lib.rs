@@ -19,6 +19,8 @@ pub mod requests;
 pub mod restores;
 pub mod runs;
 pub mod schema;
+pub mod shared;
+pub mod steps;
 pub mod stock_tools;
 pub mod wait;
 pub mod wording;

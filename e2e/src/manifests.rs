@@ -53,3 +53,10 @@ pub fn directory(name: &str, mount: &str) -> Value {
     json!({"apiVersion": "etcd.lifeboat.dev/v1alpha1", "kind": "EtcdBackupLocation", "metadata": {"name": name},
         "spec": {"directory": {"mount": mount, "subPath": "etcd"}}})
 }
+
+/// Like [`directory`], in a subdirectory that no other location uses.
+pub fn own_directory(name: &str, mount: &str) -> Value {
+    let mut location = directory(name, mount);
+    location["spec"]["directory"]["subPath"] = json!(name);
+    location
+}

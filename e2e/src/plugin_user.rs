@@ -7,7 +7,8 @@ use std::process::Stdio;
 use anyhow::{Context, Result};
 use lifeboat_testbed::{Binaries, EtcdLine, KubeletFront};
 use serde_json::json;
-use tokio::process::Command;
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::process::{Child, Command};
 
 use crate::cluster::TestCluster;
 use crate::masters::{BuildKind, MasterCommandOutput};
@@ -21,7 +22,8 @@ pub struct PluginUser<'c> {
 
 impl<'c> PluginUser<'c> {
     pub fn new(cluster: &'c TestCluster, kubeconfig: &Path) -> Result<Self> {
-        let programs = cluster.bed.dir().join("laptop");
+        // Tests in other processes may share the cluster.
+        let programs = cluster.bed.dir().join(format!("laptop-{}", std::process::id()));
         if !programs.exists() {
             std::fs::create_dir(&programs)?;
             // It is for laptops, and not among what is put on masters.
@@ -64,6 +66,19 @@ impl<'c> PluginUser<'c> {
         };
         println!("$ kubectl {}\n{}{}[{}]", words.join(" "), said.out, said.err, said.code);
         Ok(said)
+    }
+
+    /// Starts `kubectl lifeboat open`. Returns the command, which keeps the backup open, and the backup's kubeconfig.
+    pub async fn open(&self, arguments: &[&str]) -> Result<(Child, String)> {
+        let mut open = self.command(&[&["lifeboat", "open"], arguments].concat()).stdout(Stdio::piped()).spawn()?;
+        let mut lines = BufReader::new(open.stdout.as_mut().context("no output")?).lines();
+        let kubeconfig = loop {
+            let line = lines.next_line().await?.context("the backup was not opened")?;
+            if let Some((_, path)) = line.split_once("LIFEBOAT_OPENED=") {
+                break path.to_owned();
+            }
+        };
+        Ok((open, kubeconfig))
     }
 
     /// `kubectl lifeboat …`, which must end with this code and say these words.

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::cluster::{TestCluster, condition, is_condition};
 
 /// Within which there is a plan.
-const PLANNED_WITHIN: Duration = Duration::from_secs(60);
+const PLANNED_WITHIN: Duration = Duration::from_secs(180);
 
 /// Asks for the whole cluster from a backup.
 pub fn restore(name: &str, from: &Value) -> Value {

@@ -9,6 +9,7 @@ use crate::bucket::{BucketContents, look_into};
 use crate::cluster::{TestCluster, condition, is_condition, is_terminal};
 use crate::kstatus::{Kstatus, kstatus};
 use crate::manifests::backup;
+use crate::steps::message;
 use crate::wait::eventually;
 
 /// Where an agent keeps what the store does not take.
@@ -49,26 +50,21 @@ pub async fn see_complete(cluster: &TestCluster, object: &Value, bucket: &str) -
     Ok(done)
 }
 
-/// A run that failed for a reason, in words; nothing of it is listed. What it left in its bucket.
+/// A run that failed for a reason, and of which nothing is listed. Returns its message, and what it left in its bucket.
 pub async fn see_failed(
     cluster: &TestCluster,
     object: &Value,
     bucket: &str,
     reason: &str,
-    words: &[&str],
-) -> Result<BucketContents> {
+) -> Result<(String, BucketContents)> {
     let done = run_backup(cluster, object, Duration::from_secs(300)).await?;
     let failed = condition(&done, "Failed").cloned().unwrap_or_default();
     ensure!(failed["status"] == "True" && failed["reason"] == reason, "{done:#}\n{}", cluster.log_tails());
     ensure!(kstatus(&done) == Kstatus::Failed, "{done:#}");
-    let message = failed["message"].as_str().unwrap_or_default().to_owned();
-    for word in words {
-        ensure!(message.contains(word), "{word:?} is not in: {message}");
-    }
     let contents = look_into(cluster, bucket, bucket)?;
     ensure!(contents.manifests.is_empty(), "a failed run is listed: {contents:#?}");
     see_no_spool(cluster, &done).await?;
-    Ok(contents)
+    Ok((message(&done, "Failed").to_owned(), contents))
 }
 
 /// Nothing of a run is left in any master's spool.

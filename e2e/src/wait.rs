@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 
-/// How often a condition is looked at.
-const PERIOD: Duration = Duration::from_millis(250);
+const SHORTEST_PAUSE: Duration = Duration::from_millis(250);
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
 /// Looks until `probe` gives `Ok(Some(value))`; after `limit` fails with the last thing it said.
 pub async fn eventually<T, E, F, Fut>(what: &str, limit: Duration, mut probe: F) -> Result<T>
@@ -18,6 +18,7 @@ where
 {
     let start = Instant::now();
     loop {
+        let asked = Instant::now();
         let last = match probe().await {
             Ok(Some(value)) => return Ok(value),
             Ok(None) => "the condition does not hold".to_owned(),
@@ -26,6 +27,7 @@ where
         if start.elapsed() > limit {
             bail!("waited {limit:?} for {what}: {last}");
         }
-        tokio::time::sleep(PERIOD).await;
+        // A probe that starts a command must leave most of the processor to what it waits for.
+        tokio::time::sleep((5 * asked.elapsed()).clamp(SHORTEST_PAUSE, LONGEST_PAUSE)).await;
     }
 }

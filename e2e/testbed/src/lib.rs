@@ -38,5 +38,5 @@ pub use process::{ManagedProcess, Signal};
 pub use s3::S3Server;
 pub use summary::{MasterSummary, StoreSummary, TestbedSummary};
 pub use sweep::{SweptTestbed, sweep};
-pub use testbed::Testbed;
+pub use testbed::{TestRunner, Testbed};
 pub use wait::wait_for;

@@ -87,6 +87,11 @@ impl NamespaceMachine {
         }
     }
 
+    /// A machine that another process owns; it cannot be powered off from here.
+    pub(crate) fn attach(init: u32) -> Result<Self> {
+        Ok(Self { init: ProcessIdentity::of(init).context("its init is gone")?, holder: Mutex::new(None) })
+    }
+
     fn await_ready(holder: &mut Child) -> Result<ProcessIdentity> {
         let mut line = String::new();
         let stdout = holder.stdout.take().context("no output")?;

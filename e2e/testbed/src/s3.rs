@@ -18,6 +18,7 @@ use crate::binaries::Binaries;
 use crate::front::S3Front;
 use crate::machine::NamespaceMachine;
 use crate::process::{ManagedProcess, ProcessRecipe, run, tail};
+use crate::summary::StoreSummary;
 use crate::wait::wait_for;
 
 const PORT: u16 = 7070;
@@ -103,6 +104,36 @@ impl S3Server {
         };
         s3.start().await?;
         Ok(s3)
+    }
+
+    /// A server that another process owns; it cannot be started or stopped from here.
+    pub(crate) fn attach(summary: &StoreSummary, logs: &Path) -> Result<Self> {
+        let StoreSummary { endpoint, region, ca_file, credentials_file, data_dir, init } = summary.clone();
+        let credentials = fs::read_to_string(&credentials_file)?;
+        let value = |key: &str| credentials.lines().find_map(|line| line.strip_prefix(key)).map(str::to_owned);
+        let (machine, log) = (NamespaceMachine::attach(init)?, logs.join("s3.log"));
+        let entrance = machine.entrance();
+        Ok(Self {
+            address: endpoint.trim_start_matches("https://").parse()?,
+            ca_pem: fs::read_to_string(&ca_file)?,
+            access_key: value("aws_access_key_id = ").context("no access key")?,
+            secret_key: value("aws_secret_access_key = ").context("no secret key")?,
+            recipe: ProcessRecipe {
+                entrance,
+                search_path: OsString::new(),
+                line: vec![],
+                env: vec![],
+                log: log.clone(),
+            },
+            process: Mutex::new(None),
+            endpoint,
+            region,
+            ca_file,
+            credentials_file,
+            data_dir,
+            log,
+            machine,
+        })
     }
 
     /// Starts the server if it does not run, and returns when it accepts connections.

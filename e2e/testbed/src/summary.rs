@@ -28,6 +28,8 @@ pub struct TestbedSummary {
     pub search_path: String,
     /// Every master.
     pub masters: Vec<MasterSummary>,
+    /// Process whose namespaces are the hub's.
+    pub hub_init: u32,
     /// The S3 server.
     pub s3: StoreSummary,
 }
@@ -56,6 +58,8 @@ pub struct StoreSummary {
     pub credentials_file: PathBuf,
     /// Buckets are directories in here.
     pub data_dir: PathBuf,
+    /// Process whose namespaces are the server's.
+    pub init: u32,
 }
 
 impl TestbedSummary {

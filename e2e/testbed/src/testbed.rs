@@ -1,6 +1,8 @@
 //! The whole: claims a subnet, lays out machines and wires, has kubeadm write the files, starts everything and waits
 //! until all of it is healthy. Its end is the end of everything it started.
 
+mod attach;
+
 use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -28,6 +30,8 @@ use crate::wait::{wait_for, while_progressing};
 use crate::workdir::Workdir;
 use crate::{kubeadm, registration};
 
+pub use attach::TestRunner;
+
 /// Longest for one member to be restored: several GiB on a busy disk.
 const RESTORE_LIMIT: Duration = Duration::from_secs(600);
 
@@ -45,7 +49,8 @@ pub struct Testbed {
     binaries: Binaries,
     options: TestbedOptions,
     workdir: Workdir,
-    _claim: SubnetClaim,
+    /// `None` if another process owns the testbed.
+    claim: Option<SubnetClaim>,
 }
 
 /// Machines and wires, before anything runs.
@@ -109,7 +114,7 @@ impl Testbed {
             binaries,
             options,
             workdir,
-            _claim: claim,
+            claim: Some(claim),
         };
 
         bed.while_starting(|limit| bed.etcd_healthy(limit)).await?;
@@ -323,7 +328,7 @@ impl Testbed {
     }
 
     fn summary(&self) -> Result<TestbedSummary> {
-        let S3Server { endpoint, region, ca_file, credentials_file, data_dir, .. } = &self.s3;
+        let S3Server { endpoint, region, ca_file, credentials_file, data_dir, machine, .. } = &self.s3;
         Ok(TestbedSummary {
             name: self.options.name.clone(),
             owner: ProcessIdentity::of(std::process::id()).context("own process is not in /proc")?,
@@ -332,12 +337,14 @@ impl Testbed {
             api_server: self.api_server(),
             search_path: self.binaries.search_path().to_string_lossy().into_owned(),
             masters: self.nodes.iter().map(master_summary).collect(),
+            hub_init: self.hub.init().pid,
             s3: StoreSummary {
                 endpoint: endpoint.clone(),
                 region: region.clone(),
                 ca_file: ca_file.clone(),
                 credentials_file: credentials_file.clone(),
                 data_dir: data_dir.clone(),
+                init: machine.init().pid,
             },
         })
     }
@@ -345,6 +352,9 @@ impl Testbed {
 
 impl Drop for Testbed {
     fn drop(&mut self) {
+        if self.claim.is_none() {
+            return;
+        }
         // Before the machines, or it would start again what they take down.
         drop(self.supervisor.take());
         self.nodes.iter().for_each(|node| node.machine.power_off());

@@ -27,6 +27,11 @@ impl Workdir {
         Ok(Self { path, keep })
     }
 
+    /// The directory of a testbed that another process owns, and removes.
+    pub(crate) fn attach(path: &Path) -> Self {
+        Self { path: path.to_owned(), keep: true }
+    }
+
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }
