@@ -11,11 +11,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, anyhow, ensure};
 use emulators::{ACCOUNT, ACCOUNT_KEY, ACCOUNTS, CONTAINER};
 use lifeboat_e2e::cluster::{ClusterSetup, TestCluster, is_condition};
-use lifeboat_e2e::manifests::backup;
 use lifeboat_e2e::requests::{approve, planned, restore};
 use lifeboat_e2e::stock_tools::run;
 use lifeboat_e2e::wait::eventually;
-use lifeboat_testbed::{ManagedProcess, TestbedOptions};
+use lifeboat_testbed::ManagedProcess;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 
@@ -63,25 +62,18 @@ async fn start_google(cluster: &TestCluster) -> Result<(ManagedProcess, Value)> 
     Ok((server, json!({"gcs": {"bucket": CONTAINER, "prefix": "prod", "endpoint": endpoint}})))
 }
 
-async fn config_maps(cluster: &TestCluster) -> Result<String> {
-    let args = ["-n", "default", "get", "configmaps", "-o", "jsonpath={.items[*].metadata.name}"];
-    cluster.bed.kubectl(&args).await
-}
-
 /// Backs up into the location, and goes back to that.
 async fn go_back_through(cluster: &mut TestCluster, spec: Value, provider: &str) -> Result<()> {
     let location = json!({"apiVersion": "etcd.lifeboat.dev/v1alpha1", "kind": "EtcdBackupLocation",
         "metadata": {"name": "cloud"}, "spec": spec});
     cluster.apply(&location).await?;
-    let location = cluster.wait_for("etcdbl", "cloud", MINUTE, |l| is_condition(l, "Ready", "True")).await?;
+    let location = cluster.wait_true("etcdbl", "cloud", "Ready").await?;
     let status = &location["status"];
     ensure!(status["provider"] == provider && status["conditionalWrites"] == true, "{status:#}");
 
-    cluster.bed.kubectl(&["-n", "default", "create", "configmap", "before"]).await?;
-    cluster.apply(&backup("good", "cloud")).await?;
-    let made = cluster.wait_for("etcdb", "good", 2 * MINUTE, |b| is_condition(b, "Complete", "True")).await?;
-    println!("{}", made["status"]["archive"]);
-    cluster.bed.kubectl(&["-n", "default", "create", "configmap", "after"]).await?;
+    cluster.create_marker("before").await?;
+    cluster.back_up("good", "cloud").await?;
+    cluster.create_marker("after").await?;
 
     cluster.apply(&restore("back", &json!({"backupRef": {"name": "good"}}))).await?;
     let (plan, code) = planned(cluster, "back").await?;
@@ -92,19 +84,13 @@ async fn go_back_through(cluster: &mut TestCluster, spec: Value, provider: &str)
     let done = cluster.wait_for_while_restarting("etcdr", "back", ENDS, is_done).await?;
     ensure!(is_condition(&done, "Complete", "True"), "{done:#}");
     println!("restored in {:.1} s", begun.elapsed().as_secs_f32());
-    let names = config_maps(cluster).await?;
-    ensure!(names.contains("before") && !names.contains("after"), "{names}");
+    ensure!(cluster.markers().await? == ["before"], "{:?}", cluster.markers().await?);
     Ok(())
-}
-
-async fn start_masters(name: &str) -> Result<TestCluster> {
-    let bed = TestbedOptions { api_servers: 3, ..TestbedOptions::default() };
-    TestCluster::start(ClusterSetup { restores: true, bed, ..ClusterSetup::named(name) }).await
 }
 
 #[tokio::test]
 async fn a_control_plane_is_put_back_through_azure() -> Result<()> {
-    let mut cluster = start_masters("through-azure").await?;
+    let mut cluster = TestCluster::start(ClusterSetup::restorable("through-azure", 3)).await?;
     let (_azurite, spec) = start_azurite(&cluster).await?;
     go_back_through(&mut cluster, spec, "Azure").await?;
     cluster.shutdown().await
@@ -112,7 +98,7 @@ async fn a_control_plane_is_put_back_through_azure() -> Result<()> {
 
 #[tokio::test]
 async fn a_control_plane_is_put_back_through_google() -> Result<()> {
-    let mut cluster = start_masters("through-google").await?;
+    let mut cluster = TestCluster::start(ClusterSetup::restorable("through-google", 3)).await?;
     let (_server, spec) = start_google(&cluster).await?;
     go_back_through(&mut cluster, spec, "GCS").await?;
     cluster.shutdown().await

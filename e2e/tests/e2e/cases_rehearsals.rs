@@ -1,52 +1,49 @@
-//! Rehearsals on real components: of an archive, of a damaged one, of a snapshot that is encrypted afterwards, on a
-//! full disk; and an installation whose CRDs know nothing of them.
+//! Rehearsals: of an archive, of a damaged one, of a snapshot that is encrypted afterwards, on a full disk; and an
+//! installation whose CRDs know nothing of them.
 
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use lifeboat_e2e::cluster::{ClusterSetup, ServingProcess, TestCluster, condition, is_condition};
 use lifeboat_e2e::manifests::schedule;
-use lifeboat_e2e::stock_tools::run;
+use lifeboat_e2e::requests::reason;
+use lifeboat_e2e::runs::SPOOL;
+use lifeboat_e2e::shared::SharedCluster::Exclusive;
+use lifeboat_e2e::steps::{LIMIT, data_file, ensure_names, file_names, flip_bit, make_age_key, message, text, with};
 use lifeboat_e2e::wait::eventually;
-use lifeboat_testbed::TestbedOptions;
 use serde_json::{Value, json};
 
-const LIMIT: Duration = Duration::from_secs(240);
-
-/// Applies a schedule that backs up once.
-async fn apply_schedule(cluster: &TestCluster, name: &str, location: &str, rehearsal: Option<&str>) -> Result<()> {
-    let mut object = schedule(name, "@yearly", location);
-    object["spec"]["runOnCreate"] = json!(true);
+/// Applies a schedule that backs up once, into the location of the same name.
+async fn apply_schedule(cluster: &TestCluster, name: &str, rehearsal: Option<&str>) -> Result<()> {
+    let mut object = with(schedule(name, "@yearly", name), "spec.runOnCreate", json!(true));
     if let Some(cron) = rehearsal {
         object["spec"]["rehearsal"] = json!({"schedule": cron});
     }
     cluster.apply(&object).await.map(drop)
 }
 
-/// Waits for the condition Rehearsed, which takes nothing from the schedule's health; gives its newest backup.
-async fn expect_rehearsed(cluster: &TestCluster, name: &str, status: &str, words: &str) -> Result<Value> {
+/// Waits for the condition Rehearsed, which must not affect Ready. Returns the schedule and its newest backup.
+async fn expect_rehearsed(cluster: &TestCluster, name: &str, expected: &str) -> Result<(Value, Value)> {
     let has_ended = |found: &Value| {
         is_condition(found, "LastBackupSucceeded", "True")
             && found["status"]["observedGeneration"] == found["metadata"]["generation"]
             && condition(found, "Rehearsed").is_some_and(|rehearsed| rehearsed["status"] != "Unknown")
     };
-    let found = cluster.wait_for("etcdbs", name, LIMIT, has_ended).await?;
-    let message = condition(&found, "Rehearsed").unwrap()["message"].as_str().unwrap();
-    println!("{name}: {message}");
-    ensure!(is_condition(&found, "Rehearsed", status) && is_condition(&found, "Ready", "True"), "{found:#}");
-    ensure!(message.contains(words) && !message.contains("except for"), "{message}");
+    let found = cluster.wait_until("etcdbs", name, has_ended).await?;
+    ensure!(reason(&found, "Rehearsed") == expected && is_condition(&found, "Ready", "True"), "{found:#}");
+    ensure!(is_condition(&found, "Rehearsed", "True") == (expected == "Succeeded"), "{found:#}");
     for directory in ["/var/lib/lifeboat/opened", "/var/lib/lifeboat/spool/rehearsal"] {
-        let left = std::fs::read_dir(cluster.bed.nodes()[0].path(directory)).map_or(0, Iterator::count);
-        ensure!(left == 0, "something is left in {directory}");
+        let left = file_names(&cluster.bed.nodes()[0].live_path(directory));
+        ensure!(left.is_empty(), "{left:?} is left in {directory}");
     }
-    cluster.get("etcdb", found["status"]["lastBackupRef"]["name"].as_str().unwrap()).await?.context("no backup")
+    let backup = cluster.object("etcdb", text(&found, "/status/lastBackupRef/name")).await?;
+    Ok((found, backup))
 }
 
-/// As the runbook says it.
-async fn rehearse_again(cluster: &TestCluster) -> Result<()> {
-    apply_schedule(cluster, "plain", "plain", None).await?;
-    cluster.wait_for("etcdbs", "plain", LIMIT, |found| condition(found, "Rehearsed").is_none()).await?;
-    apply_schedule(cluster, "plain", "plain", Some("@yearly")).await
+fn ensure_summary(schedule: &Value, expected: &str) -> Result<()> {
+    let summary = message(schedule, "Rehearsed");
+    ensure!(summary.contains(expected) && !summary.contains("except for"), "{summary}");
+    Ok(())
 }
 
 async fn expect_metric(cluster: &TestCluster, start: &str) -> Result<()> {
@@ -56,83 +53,102 @@ async fn expect_metric(cluster: &TestCluster, start: &str) -> Result<()> {
     .await
 }
 
+async fn create_encrypted_location(cluster: &TestCluster, name: &str) -> Result<()> {
+    cluster.create_encrypted_location(name, &[&make_age_key(&cluster.bed.dir().join(name)).await?]).await
+}
+
 #[tokio::test]
-async fn backups_are_rehearsed_and_go_on_whatever_becomes_of_that() -> Result<()> {
-    let bed = TestbedOptions { masters: 1, ..TestbedOptions::default() };
-    let mut cluster =
-        TestCluster::start(ClusterSetup { restores: true, bed, ..ClusterSetup::named("rehearse") }).await?;
-    // However full the disk of this machine is.
-    mount_spool(&mut cluster, "256m").await?;
-    archives_are_rehearsed(&cluster).await?;
-    snapshots_are_rehearsed_before_encryption(&cluster).await?;
-    a_full_disk_costs_only_the_rehearsal(&mut cluster).await?;
-    backups_go_on_with_older_crds(&mut cluster).await?;
+async fn a_rehearsal_finds_every_object_that_the_backup_counted() -> Result<()> {
+    let name = "rehearsed";
+    let cluster = Exclusive.attach(name).await?;
+    // More than a page of one kind, and a kind whose directory has another name.
+    let range =
+        |number| json!({"apiVersion": "v1", "kind": "LimitRange", "metadata": {"name": format!("{name}-{number}")}});
+    cluster.bed.kubectl(&["create", "namespace", name]).await?;
+    let ranges = json!({"apiVersion": "v1", "kind": "List", "items": (0..210).map(range).collect::<Vec<_>>()});
+    cluster.bed.kubectl_with_input(&["-n", name, "create", "--validate=false", "-f", "-"], &ranges.to_string()).await?;
+    cluster.bed.kubectl(&["-n", name, "create", "ingress", "web", "--rule=/=web:80"]).await?;
+    let existing =
+        cluster.bed.kubectl(&["get", "limitranges", "--all-namespaces", "-o", "name"]).await?.lines().count();
+    cluster.create_location(name).await?;
+    apply_schedule(&cluster, name, Some("@yearly")).await?;
+    let (schedule, backup) = expect_rehearsed(&cluster, name, "Succeeded").await?;
+    ensure_summary(&schedule, "the counts are those of the snapshot")?;
+    expect_metric(&cluster, r#"lifeboat_schedule_last_rehearsal_success_timestamp_seconds{schedule="rehearsed"} 1"#)
+        .await?;
+    let manifest: Value = serde_json::from_slice(&std::fs::read(cluster.place_of(&backup).join("manifest.json"))?)?;
+    let counts = &manifest["payload"]["snapshot"]["objectCounts"];
+    ensure!(manifest["formatVersion"] == "1.0" && counts["limitranges"] == existing, "{manifest:#}");
+    ensure!(counts["etcd.lifeboat.dev/etcdbackuplocations"] == 1, "{counts:#}");
     cluster.shutdown().await
 }
 
-async fn archives_are_rehearsed(cluster: &TestCluster) -> Result<()> {
-    // More than a page of one kind, and a kind whose directory has another name.
-    let ranges = (0..210).map(
-        |number| json!({"apiVersion": "v1", "kind": "LimitRange", "metadata": {"name": format!("range-{number}")}}),
-    );
-    cluster.apply(&json!({"apiVersion": "v1", "kind": "List", "items": ranges.collect::<Vec<_>>()})).await?;
-    cluster.kubectl(&["create", "ingress", "web", "--rule=/=web:80"]).await?;
-    cluster.create_location("plain").await?;
-    apply_schedule(cluster, "plain", "plain", Some("sundays")).await?;
-    expect_rehearsed(cluster, "plain", "False", "spec.rehearsal: ").await?;
-    apply_schedule(cluster, "plain", "plain", Some("@yearly")).await?;
-    let backup = expect_rehearsed(cluster, "plain", "True", "the counts are those of the snapshot").await?;
-    expect_metric(cluster, "lifeboat_schedule_last_rehearsal_success_timestamp_seconds{schedule=\"plain\"} 1").await?;
-
-    let place = cluster.place_of(&backup);
-    let manifest: Value = serde_json::from_slice(&std::fs::read(place.join("manifest.json"))?)?;
-    let counts = &manifest["payload"]["snapshot"]["objectCounts"];
-    ensure!(manifest["formatVersion"] == "1.0" && counts["limitranges"] == 210, "{manifest:#}");
-    ensure!(counts["etcd.lifeboat.dev/etcdbackuplocations"] == 1, "{counts:#}");
-
-    let data = place.join(manifest["payload"]["data"].as_str().unwrap());
-    let mut bytes = std::fs::read(&data)?;
-    bytes[1_000] ^= 1;
-    std::fs::write(data, bytes)?;
-    rehearse_again(cluster).await?;
-    expect_rehearsed(cluster, "plain", "False", "").await?;
-    expect_metric(cluster, "lifeboat_schedule_rehearsed{schedule=\"plain\"} 0").await?;
-
-    // The cron line comes to a newer backup.
-    cluster.kubectl(&["annotate", "etcdbs", "plain", "etcd.lifeboat.dev/run-now=1"]).await?;
-    apply_schedule(cluster, "plain", "plain", Some("* * * * *")).await?;
-    cluster.wait_for("etcdbs", "plain", LIMIT, |found| is_condition(found, "Rehearsed", "True")).await?;
-    apply_schedule(cluster, "plain", "plain", None).await
+#[tokio::test]
+async fn an_invalid_rehearsal_schedule_stops_no_backup_and_can_be_corrected() -> Result<()> {
+    let name = "sundays";
+    let cluster = Exclusive.attach(name).await?;
+    cluster.create_location(name).await?;
+    apply_schedule(&cluster, name, Some("sundays")).await?;
+    let (schedule, _) = expect_rehearsed(&cluster, name, "InvalidSchedule").await?;
+    ensure_names(message(&schedule, "Rehearsed"), &["spec.rehearsal"])?;
+    apply_schedule(&cluster, name, Some("@yearly")).await?;
+    expect_rehearsed(&cluster, name, "Succeeded").await?;
+    cluster.shutdown().await
 }
 
-async fn snapshots_are_rehearsed_before_encryption(cluster: &TestCluster) -> Result<()> {
-    let key = run("age-keygen", &[]).await?;
-    let recipient = key.split_whitespace().find(|word| word.starts_with("age1")).context("no recipient")?;
-    let mut objects = cluster.s3_objects("sealed", "sealed").all();
-    objects["items"][2]["spec"]["encryption"] = json!({"recipients": [recipient]});
-    cluster.apply(&objects).await?;
-    cluster.wait_for("etcdbl", "sealed", LIMIT, |found| is_condition(found, "Ready", "True")).await?;
-    apply_schedule(cluster, "sealed", "sealed", Some("@yearly")).await?;
-    let words = "those of the snapshot. This was the snapshot before it was encrypted";
-    expect_rehearsed(cluster, "sealed", "True", words).await.map(drop)
+#[tokio::test]
+async fn a_damaged_archive_fails_its_rehearsal_until_a_newer_backup_passes() -> Result<()> {
+    let name = "damaged";
+    let cluster = Exclusive.attach(name).await?;
+    cluster.create_location(name).await?;
+    apply_schedule(&cluster, name, Some("@yearly")).await?;
+    let (_, backup) = expect_rehearsed(&cluster, name, "Succeeded").await?;
+    flip_bit(&data_file(&cluster.place_of(&backup))?)?;
+    // Rehearses again, as the runbook describes it.
+    apply_schedule(&cluster, name, None).await?;
+    cluster.wait_until("etcdbs", name, |found| condition(found, "Rehearsed").is_none()).await?;
+    apply_schedule(&cluster, name, Some("@yearly")).await?;
+    expect_rehearsed(&cluster, name, "RehearsalFailed").await?;
+    expect_metric(&cluster, r#"lifeboat_schedule_rehearsed{schedule="damaged"} 0"#).await?;
+
+    cluster.run_now(name, "newer").await?;
+    apply_schedule(&cluster, name, Some("* * * * *")).await?;
+    cluster.wait_true("etcdbs", name, "Rehearsed").await?;
+    // The next rehearsal would run into the next test.
+    apply_schedule(&cluster, name, None).await?;
+    cluster.shutdown().await
 }
 
-async fn mount_spool(cluster: &mut TestCluster, size: &str) -> Result<()> {
-    let node = cluster.node_names().remove(0);
-    cluster.node(&node)?.mount_tmpfs("/var/lib/lifeboat/spool", size).await?;
-    cluster.start_agent(&node).await
+#[tokio::test]
+async fn a_snapshot_is_rehearsed_before_it_is_encrypted() -> Result<()> {
+    let name = "encrypted";
+    let cluster = Exclusive.attach(name).await?;
+    create_encrypted_location(&cluster, name).await?;
+    apply_schedule(&cluster, name, Some("@yearly")).await?;
+    let (schedule, _) = expect_rehearsed(&cluster, name, "Succeeded").await?;
+    ensure_summary(&schedule, "those of the snapshot. This was the snapshot before it was encrypted")?;
+    cluster.shutdown().await
 }
 
-async fn a_full_disk_costs_only_the_rehearsal(cluster: &mut TestCluster) -> Result<()> {
-    mount_spool(cluster, "1m").await?;
-    apply_schedule(cluster, "cramped", "sealed", Some("@yearly")).await?;
-    let backup = expect_rehearsed(cluster, "cramped", "False", "make room").await?;
+#[tokio::test]
+async fn a_full_disk_fails_the_rehearsal_but_not_the_backup() -> Result<()> {
+    let name = "cramped";
+    let mut cluster = TestCluster::start(ClusterSetup { restores: true, ..ClusterSetup::one_node(name) }).await?;
+    cluster.node("master-0")?.mount_tmpfs(SPOOL, "1m").await?;
+    cluster.start_agent("master-0").await?;
+    create_encrypted_location(&cluster, name).await?;
+    apply_schedule(&cluster, name, Some("@yearly")).await?;
+    let (schedule, backup) = expect_rehearsed(&cluster, name, "RehearsalFailed").await?;
+    ensure_names(message(&schedule, "Rehearsed"), &["make room"])?;
     ensure!(backup["status"]["attempts"].is_null(), "{backup:#}");
-    Ok(())
+    cluster.shutdown().await
 }
 
-async fn backups_go_on_with_older_crds(cluster: &mut TestCluster) -> Result<()> {
-    cluster.kubectl(&["delete", "etcdbs", "--all"]).await?;
+#[tokio::test]
+async fn backups_continue_with_the_crds_of_an_older_release() -> Result<()> {
+    let name = "older";
+    let mut cluster = TestCluster::start(ClusterSetup { restores: true, ..ClusterSetup::one_node(name) }).await?;
+    cluster.create_location(name).await?;
     cluster.kubectl(&["delete", "crd", "etcdrecoveries.etcd.lifeboat.dev"]).await?;
     let fields = ["rehearsal", "assignment", "execution"].map(|field| format!("status/properties/{field}"));
     let parts =
@@ -140,17 +156,16 @@ async fn backups_go_on_with_older_crds(cluster: &mut TestCluster) -> Result<()> 
     let paths =
         parts.map(|part| format!("schema/openAPIV3Schema/properties/{part}")).chain(["selectableFields".into()]);
     let patch: Value = paths.map(|path| json!({"op": "remove", "path": format!("/spec/versions/0/{path}")})).collect();
-    let name = "etcdbackupschedules.etcd.lifeboat.dev";
-    cluster.kubectl(&["patch", "crd", name, "--type=json", "-p", &patch.to_string()]).await?;
-    let node = cluster.node_names().remove(0);
+    let crd = "etcdbackupschedules.etcd.lifeboat.dev";
+    cluster.kubectl(&["patch", "crd", crd, "--type=json", "-p", &patch.to_string()]).await?;
     cluster.operators[0].terminate(Duration::from_secs(10)).await?;
     cluster.start_operator(0).await?;
-    cluster.start_agent(&node).await?;
-    apply_schedule(cluster, "older", "plain", None).await?;
-    cluster.wait_for("etcdbs", "older", LIMIT, |found| is_condition(found, "LastBackupSucceeded", "True")).await?;
-    for process in [ServingProcess::Operator, ServingProcess::Agent(&node)] {
+    cluster.start_agent("master-0").await?;
+    apply_schedule(&cluster, name, None).await?;
+    cluster.wait_true("etcdbs", name, "LastBackupSucceeded").await?;
+    for process in [ServingProcess::Operator, ServingProcess::Agent("master-0")] {
         let said = cluster.http(process, "/readyz").await?;
-        ensure!(!said.contains("Etcd"), "{said}");
+        ensure!(!said.contains("Etcd"), "it waits for a kind: {said}");
     }
-    Ok(())
+    cluster.shutdown().await
 }

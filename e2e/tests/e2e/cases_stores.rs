@@ -5,12 +5,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use lifeboat_e2e::cluster::{BUCKET, ClusterSetup, TestCluster, is_condition};
-use lifeboat_e2e::manifests::backup;
+use lifeboat_e2e::cluster::{BUCKET, ClusterSetup, TestCluster, is_condition, is_terminal};
 use lifeboat_e2e::requests::{approve, planned, reason, restore};
 use lifeboat_e2e::stock_tools::{mend_tools, wear_out_tools};
-use lifeboat_testbed::{ManagedProcess, TestbedOptions};
-use serde_json::{Value, json};
+use lifeboat_testbed::ManagedProcess;
+use serde_json::json;
 
 const MINUTE: Duration = Duration::from_secs(60);
 const KEY_ID: &str = "lifeboat-test";
@@ -53,60 +52,53 @@ async fn start_minio(cluster: &TestCluster) -> Result<ManagedProcess> {
     Ok(server)
 }
 
-async fn config_maps(cluster: &TestCluster) -> Result<Vec<String>> {
-    let args = ["-n", "default", "get", "configmaps", "-o", "jsonpath={.items[*].metadata.name}"];
-    let names = cluster.bed.kubectl(&args).await?;
-    Ok(names.split_whitespace().filter(|name| *name != "kube-root-ca.crt").map(str::to_owned).collect())
-}
-
-/// A step that fails for one reason on one master ends the restore before anything stops, and the object says that
-/// reason.
-async fn fails_alike(cluster: &TestCluster) -> Result<()> {
-    let node = &cluster.bed.nodes()[2];
-    wear_out_tools(node)?;
+#[tokio::test]
+async fn a_step_that_keeps_failing_on_one_node_ends_the_restore_before_anything_stops() -> Result<()> {
+    let mut cluster = TestCluster::start(ClusterSetup::restorable("minio-fails", 3)).await?;
+    let _server = start_minio(&cluster).await?;
+    cluster.back_up("good", "minio").await?;
+    wear_out_tools(&cluster.bed.nodes()[2])?;
     cluster.apply(&restore("vain", &json!({"backupRef": {"name": "good"}}))).await?;
-    let (_, code) = planned(cluster, "vain").await?;
-    approve(cluster, "vain", &code).await?;
+    let (_, code) = planned(&cluster, "vain").await?;
+    approve(&cluster, "vain", &code).await?;
     let over = cluster.wait_for("etcdr", "vain", 4 * MINUTE, |r| is_condition(r, "Failed", "True")).await?;
-    mend_tools(node)?;
+    // The tool's own error message.
     ensure!(over["status"].to_string().contains("worn out"), "{over:#}");
     ensure!(over["status"]["outageSeconds"].as_i64().unwrap_or(0) == 0, "{over:#}");
-    Ok(())
+
+    // The failed restore does not block the next one.
+    mend_tools(&cluster.bed.nodes()[2])?;
+    cluster.apply(&restore("next", &json!({"backupRef": {"name": "good"}}))).await?;
+    let (_, code) = planned(&cluster, "next").await?;
+    approve(&cluster, "next", &code).await?;
+    let over = cluster.wait_for_while_restarting("etcdr", "next", 4 * MINUTE, is_terminal).await?;
+    ensure!(reason(&over, "Ready") == "Restored", "{over:#}\n{}", cluster.log_tails());
+    cluster.shutdown().await
 }
 
 #[tokio::test]
 async fn a_control_plane_is_put_back_through_minio() -> Result<()> {
-    let bed = TestbedOptions { api_servers: 3, ..TestbedOptions::default() };
-    let mut cluster = TestCluster::start(ClusterSetup { restores: true, bed, ..ClusterSetup::named("minio") }).await?;
-    let mut server = start_minio(&cluster).await?;
-    let create = async |name: &str| {
-        cluster.bed.kubectl(&["-n", "default", "create", "configmap", name, "--from-literal=a=b"]).await
-    };
-    create("before").await?;
-    cluster.apply(&backup("good", "minio")).await?;
-    cluster.wait_for("etcdb", "good", 2 * MINUTE, |b| is_condition(b, "Complete", "True")).await?;
-    create("after").await?;
+    let mut cluster = TestCluster::start(ClusterSetup::restorable("minio", 3)).await?;
+    let _server = start_minio(&cluster).await?;
+    cluster.create_marker("before").await?;
+    cluster.back_up("good", "minio").await?;
+    cluster.create_marker("after").await?;
 
-    fails_alike(&cluster).await?;
     cluster.apply(&restore("back", &json!({"backupRef": {"name": "good"}}))).await?;
     let (plan, code) = planned(&cluster, "back").await?;
     ensure!(plan["status"]["plan"]["blockers"].is_null(), "{plan:#}");
     approve(&cluster, "back", &code).await?;
-    let is_over = |r: &Value| is_condition(r, "Complete", "True") || is_condition(r, "Failed", "True");
-    let over = cluster.wait_for_while_restarting("etcdr", "back", 4 * MINUTE, is_over).await?;
+    let over = cluster.wait_for_while_restarting("etcdr", "back", 4 * MINUTE, is_terminal).await?;
     ensure!(reason(&over, "Ready") == "Restored", "{over:#}\n{}", cluster.log_tails());
-    println!("restored through MinIO; outage {} s", over["status"]["outageSeconds"]);
-    ensure!(config_maps(&cluster).await? == ["before"], "{:?}", config_maps(&cluster).await?);
+    ensure!(cluster.markers().await? == ["before"], "{:?}", cluster.markers().await?);
 
     // A restore leaves an entry with an empty value, which later backups hold too: their plans count all the same.
-    cluster.apply(&backup("again", "minio")).await?;
-    cluster.wait_for("etcdb", "again", 2 * MINUTE, |b| is_condition(b, "Complete", "True")).await?;
-    cluster.bed.kubectl(&["-n", "default", "create", "configmap", "later"]).await?;
+    cluster.back_up("again", "minio").await?;
+    cluster.create_marker("later").await?;
     cluster.apply(&restore("forth", &json!({"backupRef": {"name": "again"}}))).await?;
     let (plan, _) = planned(&cluster, "forth").await?;
     let changes = plan["status"]["plan"]["changes"].as_array().context("no changes")?;
     let of_maps = changes.iter().find(|change| change["resource"] == "configmaps");
     ensure!(of_maps.is_some_and(|change| change["created"] == 1), "{plan:#}");
-    server.terminate(Duration::from_secs(5)).await?;
     cluster.shutdown().await
 }

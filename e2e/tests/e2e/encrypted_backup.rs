@@ -1,61 +1,55 @@
-//! Archives that only the holder of a private key can read, on real components: written by the agent, read by age, zstd
-//! and etcdutl, and by `lifeboat backup` with the same key.
+//! Archives that only the holder of a private key can read: written by the agent, read by age, zstd and etcdutl, and by
+//! `lifeboat backup` with the same key.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use lifeboat_e2e::cluster::{BUCKET, ClusterSetup, TestCluster, condition, is_condition, is_terminal};
+use lifeboat_e2e::bucket::look_into;
+use lifeboat_e2e::cluster::{BUCKET, TestCluster, is_condition, is_terminal};
 use lifeboat_e2e::command_line::CommandLine;
 use lifeboat_e2e::manifests::backup;
+use lifeboat_e2e::shared::SharedCluster::Plain;
+use lifeboat_e2e::steps::{assert_message, ensure_names, file_names, make_age_key, message, text};
 use lifeboat_e2e::stock_tools::{run, s3cmd};
 use lifeboat_testbed::EtcdLine;
 use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
 
 /// A value that no other object holds.
 const SECRET: &str = "a-value-that-only-the-holder-of-the-key-may-see";
-
-/// A pair of keys, as an administrator makes it: the file and the public half.
-async fn make_key(dir: &Path, name: &str) -> Result<(PathBuf, String)> {
-    let file = dir.join(name);
-    run("age-keygen", &["-o", &file.to_string_lossy()]).await?;
-    let recipient = run("age-keygen", &["-y", &file.to_string_lossy()]).await?.trim().to_owned();
-    Ok((file, recipient))
-}
 
 fn path(dir: &Path, name: &str) -> String {
     dir.join(name).to_string_lossy().into_owned()
 }
 
-#[tokio::test]
-async fn an_encrypted_backup_is_read_with_stock_tools_and_the_key_alone() -> Result<()> {
-    let cluster = TestCluster::start(ClusterSetup::named("crypt")).await?;
-    let dir = cluster.bed.dir().join("keys");
-    std::fs::create_dir_all(&dir)?;
-    let (mine, recipient) = make_key(&dir, "mine.txt").await?;
-    let (spare, second) = make_key(&dir, "spare.txt").await?;
-    let (stranger, _) = make_key(&dir, "stranger.txt").await?;
-    let value = format!("--from-literal=value={SECRET}");
-    cluster.bed.kubectl(&["-n", "default", "create", "configmap", "secret", &value]).await?;
-    let mut objects = cluster.s3_objects("sealed", "sealed").all();
-    objects["items"][2]["spec"]["encryption"] = json!({"recipients": [recipient, second]});
-    cluster.apply(&objects).await?;
-    cluster.apply(&backup("sealed", "sealed")).await?;
-    let done = cluster.wait_for("etcdb", "sealed", Duration::from_secs(90), is_terminal).await?;
-    ensure!(is_condition(&done, "Complete", "True"), "{done:#}");
-    ensure!(done["status"]["encryption"]["recipients"] == json!([recipient, second]), "{done:#}");
+/// A backup for the keys `mine` and `spare`, and the directory that holds those and the key `other`.
+async fn encrypted_backup(cluster: &TestCluster, name: &str) -> Result<(Value, PathBuf)> {
+    let dir = cluster.bed.dir().join(name);
+    std::fs::create_dir(&dir)?;
+    let (mine, spare) = (make_age_key(&dir.join("mine")).await?, make_age_key(&dir.join("spare")).await?);
+    make_age_key(&dir.join("other")).await?;
+    cluster.create_encrypted_location(name, &[&mine, &spare]).await?;
+    let done = cluster.back_up(name, name).await?;
+    ensure!(done["status"]["encryption"]["recipients"] == json!([mine, spare]), "{done:#}");
+    Ok((done, dir))
+}
 
-    // With stock tools, by either recipient.
-    let url = done["status"]["archive"].as_str().context("no archive")?;
+#[tokio::test]
+async fn stock_tools_read_an_encrypted_backup_with_the_key_of_either_recipient() -> Result<()> {
+    let name = "stockage";
+    let cluster = Plain.attach(name).await?;
+    cluster.kubectl(&["create", "configmap", name, &format!("--from-literal=value={SECRET}")]).await?;
+    let (done, dir) = encrypted_backup(&cluster, name).await?;
+    let url = text(&done, "/status/archive");
     s3cmd(&cluster, &["get", url, &path(&dir, "manifest.json")]).await?;
     let manifest: Value = serde_json::from_slice(&std::fs::read(dir.join("manifest.json"))?)?;
     let data = manifest["payload"]["data"].as_str().context("manifest names no data")?;
     ensure!(data.ends_with(".db.zst.age"), "{data}");
     let stored = path(&dir, "snapshot.db.zst.age");
     s3cmd(&cluster, &["get", &url.replace("manifest.json", data), &stored]).await?;
-    for key in [&mine, &spare] {
+    for key in ["mine", "spare"] {
         let (packed, snapshot) = (path(&dir, "snapshot.db.zst"), path(&dir, "snapshot.db"));
-        run("age", &["-d", "-i", &key.to_string_lossy(), "-o", &packed, &stored]).await?;
+        run("age", &["-d", "-i", &path(&dir, key), "-o", &packed, &stored]).await?;
         run("zstd", &["-d", "-f", "-q", &packed, "-o", &snapshot]).await?;
         let etcdutl = cluster.bed.binaries().of_line(EtcdLine::V3_6, "etcdutl");
         let status: Value =
@@ -63,50 +57,63 @@ async fn an_encrypted_backup_is_read_with_stock_tools_and_the_key_alone() -> Res
         ensure!(status["revision"] == done["status"]["revision"], "{status} {done:#}");
         let bytes = std::fs::read(&snapshot)?;
         ensure!(bytes.windows(SECRET.len()).any(|window| window == SECRET.as_bytes()));
+        ensure!(done["status"]["sha256"] == hex::encode(Sha256::digest(bytes)), "{done:#}");
     }
-    let denied = run("age", &["-d", "-i", &stranger.to_string_lossy(), "-o", &path(&dir, "no"), &stored]).await;
-    ensure!(denied.is_err(), "a stranger's key opens it");
+    let denied = run("age", &["-d", "-i", &path(&dir, "other"), "-o", &path(&dir, "no"), &stored]).await;
+    ensure!(denied.is_err(), "another key opens it");
+    cluster.shutdown().await
+}
 
-    // With Lifeboat's own command.
-    let lifeboat = CommandLine::set_up(&cluster, &cluster.s3_objects("sealed", "sealed"))?;
-    let fetched = path(&dir, "fetched.db");
-    let with = mine.to_string_lossy().into_owned();
-    let (code, said) = lifeboat.backup(&["fetch", "latest", "--file", &fetched, "--identity", &with]).await?;
-    ensure!(code == Some(0) && std::fs::read(&fetched)? == std::fs::read(dir.join("snapshot.db"))?, "{code:?} {said}");
-    let denied_file = lifeboat.path("denied.db");
-    for (arguments, words) in [
-        (&["verify", "latest"][..], "--identity"),
-        (&["verify", "latest", "--identity", &stranger.to_string_lossy()], "none of the keys"),
-        (&["verify", "latest", "--identity", &lifeboat.path("keys")], "no age identity"),
-        (&["verify", "latest", "--identity", "/nonexistent"], "/nonexistent cannot be read"),
-        (&["fetch", "latest", "--file", &denied_file], "--identity"),
-        (&["fetch", "latest", "--file", &denied_file, "--identity", &stranger.to_string_lossy()], "none of the keys"),
+#[tokio::test]
+async fn the_command_line_fetches_an_encrypted_backup_with_its_key() -> Result<()> {
+    let name = "fetchage";
+    let cluster = Plain.attach(name).await?;
+    let (done, dir) = encrypted_backup(&cluster, name).await?;
+    let lifeboat = CommandLine::set_up(&cluster, &cluster.s3_objects(name, name))?;
+    let (file, key) = (path(&dir, "fetched.db"), path(&dir, "mine"));
+    let (code, said) = lifeboat.backup(&["fetch", "latest", "--file", &file, "--identity", &key]).await?;
+    ensure!(code == Some(0), "{code:?} {said}");
+    ensure!(done["status"]["sha256"] == hex::encode(Sha256::digest(std::fs::read(file)?)), "{done:#}");
+    cluster.shutdown().await
+}
+
+#[tokio::test]
+async fn without_the_right_key_the_command_line_refuses_and_leaves_no_file() -> Result<()> {
+    let name = "wrongage";
+    let cluster = Plain.attach(name).await?;
+    let (_, dir) = encrypted_backup(&cluster, name).await?;
+    let lifeboat = CommandLine::set_up(&cluster, &cluster.s3_objects(name, name))?;
+    let (other, credentials) = (path(&dir, "other"), lifeboat.path("keys"));
+    for (arguments, snapshot) in [
+        (&["verify", "latest"][..], "identity_not_given"),
+        (&["verify", "latest", "--identity", &other], "identity_does_not_match"),
+        (&["verify", "latest", "--identity", &credentials], "identity_file_holds_no_key"),
+        (&["verify", "latest", "--identity", "/nonexistent"], "identity_file_is_missing"),
+        (&["fetch", "latest", "--file", "denied.db"], "identity_not_given"),
+        (&["fetch", "latest", "--file", "denied.db", "--identity", &other], "identity_does_not_match"),
     ] {
         let (code, said) = lifeboat.backup(arguments).await?;
-        ensure!(code == Some(4) && said.contains(words), "{arguments:?}: {code:?} {said}");
+        ensure!(code == Some(4), "{arguments:?}: {code:?} {said}");
         ensure!(!said.contains(&cluster.bed.s3().secret_key), "a line of the file was repeated");
+        assert_message(snapshot, &said);
     }
-    let is_left = |name: &str| name.starts_with("denied");
-    let left = std::fs::read_dir(&lifeboat.dir)?.flatten().any(|file| is_left(&file.file_name().to_string_lossy()));
-    ensure!(!left, "a file that nobody may read was left");
+    ensure!(file_names(&lifeboat.dir) == ["keys", "location.yaml"], "{:?}", file_names(&lifeboat.dir));
     cluster.shutdown().await
 }
 
 #[tokio::test]
 async fn without_a_usable_recipient_nothing_is_written() -> Result<()> {
-    let cluster = TestCluster::start(ClusterSetup::named("nokey")).await?;
-    let mut objects = cluster.s3_objects("sealed", "sealed").all();
+    let name = "norecipient";
+    let cluster = Plain.attach(name).await?;
+    let mut objects = cluster.s3_objects(name, name).all();
     objects["items"][2]["spec"]["encryption"] = json!({"recipients": ["age1qqqq"]});
     cluster.apply(&objects).await?;
-    cluster.apply(&backup("never", "sealed")).await?;
-    let is_told = |object: &Value| {
-        let ready = condition(object, "Ready").cloned().unwrap_or_default();
-        ready["reason"] == "EncryptionKeyMissing" && ready["message"].to_string().contains("recipients[0]")
-    };
-    cluster.wait_for("etcdbl", "sealed", Duration::from_secs(60), is_told).await?;
-    let failed = cluster.wait_for("etcdb", "never", Duration::from_secs(150), is_terminal).await?;
+    cluster.apply(&backup(name, name)).await?;
+    let location = cluster.wait_reason("etcdbl", name, "EncryptionKeyMissing").await?;
+    ensure_names(message(&location, "Ready"), &["recipients[0]"])?;
+    let failed = cluster.wait_until("etcdb", name, is_terminal).await?;
     ensure!(is_condition(&failed, "Failed", "True"), "{failed:#}");
-    let listed = s3cmd(&cluster, &["ls", "--recursive", &format!("s3://{BUCKET}/sealed/")]).await?;
-    ensure!(!listed.contains("snapshot-") && !listed.contains("manifest.json"), "{listed}");
+    let contents = look_into(&cluster, BUCKET, name)?;
+    ensure!(contents.manifests.is_empty() && contents.orphans.is_empty(), "{contents:#?}");
     cluster.shutdown().await
 }

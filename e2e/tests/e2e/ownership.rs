@@ -1,30 +1,33 @@
 //! Whose archives they are, and who vouches for them, on real components: masters that were rebuilt (or a cluster that
 //! was restored from another's backup) write nothing until somebody says so.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result, ensure};
-use lifeboat_e2e::cluster::{BUCKET, ClusterSetup, TestCluster, condition, is_condition, is_terminal};
+use lifeboat_e2e::cluster::{ClusterSetup, TestCluster, is_condition, is_terminal};
 use lifeboat_e2e::command_line::CommandLine;
 use lifeboat_e2e::manifests::{backup, schedule};
+use lifeboat_e2e::requests::reason;
+use lifeboat_e2e::shared::SharedCluster::Plain;
+use lifeboat_e2e::steps::{LIMIT, assert_message, ensure_names, line_naming, message, text};
 use lifeboat_e2e::wait::eventually;
 use serde_json::{Value, json};
 
-const MINUTE: Duration = Duration::from_secs(60);
 const TAKE_OVER: &str = "etcd.lifeboat.dev/take-over";
 
-async fn kube_system_uid(cluster: &TestCluster) -> Result<String> {
-    cluster.bed.kubectl(&["get", "namespace", "kube-system", "-o", "jsonpath={.metadata.uid}"]).await
+/// The directory of this cluster in the location of a backup.
+fn prefix(cluster: &TestCluster, backup: &Value) -> PathBuf {
+    cluster.place_of(backup).ancestors().nth(2).unwrap().to_owned()
 }
 
-fn prefix(cluster: &TestCluster, uid: &str) -> PathBuf {
-    cluster.bed.s3().bucket_dir(BUCKET).join("offsite").join(uid)
-}
-
-fn owner(cluster: &TestCluster, uid: &str) -> Result<Value> {
-    Ok(serde_json::from_slice(&std::fs::read(prefix(cluster, uid).join("owner.json"))?)?)
+/// The payload of owner.json, and its hosts.
+fn owner(prefix: &Path) -> Result<(Value, BTreeSet<String>)> {
+    let mut document: Value = serde_json::from_slice(&std::fs::read(prefix.join("owner.json"))?)?;
+    let hosts = serde_json::from_value(document["payload"]["hosts"].clone())?;
+    Ok((document["payload"].take(), hosts))
 }
 
 /// Everything below a directory, with its content.
@@ -63,190 +66,217 @@ async fn rebuild(cluster: &mut TestCluster, ids: Option<&BTreeMap<String, String
         }
         cluster.start_agent(&name).await?;
     }
-    let ids = eventually("new host ids", MINUTE, async || anyhow::Ok(host_ids(cluster).ok())).await?;
+    let ids = eventually("new host ids", LIMIT, async || anyhow::Ok(host_ids(cluster).ok())).await?;
     for (name, id) in ids {
-        cluster.wait_for("etcdm", &name, MINUTE, |m| m["status"]["hostId"] == id.as_str()).await?;
+        cluster.wait_until("etcdm", &name, |m| m["status"]["hostId"] == id.as_str()).await?;
     }
     Ok(())
-}
-
-async fn complete(cluster: &TestCluster, name: &str) -> Result<Value> {
-    cluster.apply(&backup(name, "offsite")).await?;
-    let done = cluster.wait_for("etcdb", name, 2 * MINUTE, is_terminal).await?;
-    ensure!(is_condition(&done, "Complete", "True"), "{done:#}");
-    Ok(done)
 }
 
 /// Puts data of an attempt that lost beside an archive, old enough for the daily clean-up.
 fn leave_behind(cluster: &TestCluster, done: &Value) -> Result<PathBuf> {
     let left = cluster.place_of(done).join("snapshot-9-00000000.db.zst");
     std::fs::write(&left, "lost")?;
-    std::fs::File::open(&left)?.set_modified(SystemTime::now() - 25 * 60 * MINUTE)?;
+    std::fs::File::open(&left)?.set_modified(SystemTime::now() - Duration::from_secs(25 * 3_600))?;
     Ok(left)
 }
 
-async fn wait_refused(cluster: &TestCluster) -> Result<Value> {
-    cluster
-        .wait_for("etcdbl", "offsite", 3 * MINUTE, |l| {
-            is_condition(l, "Stalled", "True")
-                && condition(l, "Writable").is_some_and(|w| w["reason"] == "OwnedByAnother")
-        })
-        .await
+async fn wait_refused(cluster: &TestCluster, location: &str) -> Result<Value> {
+    let is_refused = |l: &Value| is_condition(l, "Stalled", "True") && reason(l, "Writable") == "OwnedByAnother";
+    cluster.wait_until("etcdbl", location, is_refused).await
+}
+
+async fn wait_all_listed(cluster: &TestCluster, prefix: &Path) -> Result<()> {
+    let ids: BTreeSet<String> = host_ids(cluster)?.into_values().collect();
+    eventually("every node in owner.json", LIMIT, async || anyhow::Ok((owner(prefix)?.1 == ids).then_some(()))).await
 }
 
 #[tokio::test]
-async fn rebuilt_masters_write_nothing_until_they_took_the_prefix_over() -> Result<()> {
-    let mut cluster = TestCluster::start(ClusterSetup::named("owner")).await?;
-    cluster.create_location("offsite").await?;
-    let done = complete(&cluster, "before").await?;
-    let uid = kube_system_uid(&cluster).await?;
-    let former = host_ids(&cluster)?;
-    let listed = |document: &Value| -> Vec<String> {
-        let hosts = document["payload"]["hosts"].as_array().unwrap();
-        hosts.iter().map(|host| host.as_str().unwrap().to_owned()).collect()
-    };
-    let all_listed = |ids: &BTreeMap<String, String>, document: &Value| {
-        let hosts = listed(document);
-        hosts.len() == ids.len() && ids.values().all(|id| hosts.contains(id))
-    };
-    let made = eventually("every master in owner.json", 2 * MINUTE, async || {
-        let document = owner(&cluster, &uid)?;
-        anyhow::Ok(all_listed(&former, &document).then_some(document))
-    })
-    .await?;
-    println!("owner.json: {made}");
-
-    rebuild(&mut cluster, None).await?;
-    let left = leave_behind(&cluster, &done)?;
-    let before = files(&prefix(&cluster, &uid))?;
-    let refused = wait_refused(&cluster).await?;
-    let words = condition(&refused, "Ready").unwrap()["message"].as_str().unwrap().to_owned();
-    println!("refused: {words}");
-    let annotation = format!("{TAKE_OVER}={uid}");
-    ensure!(words.contains(&annotation) && words.contains("prefix of its own"), "{words}");
-    // Others' archives may be read, so listings go on; only the daily clean-up that follows one does not.
-    cluster.relist("offsite").await?;
-    // Nothing is written, nothing is deleted; what is asked for ends with the reason.
-    cluster.apply(&schedule("held", "@yearly", "offsite")).await?;
-    cluster.wait_for("etcdbs", "held", MINUTE, |s| is_condition(s, "Stalled", "True")).await?;
-    cluster.apply(&backup("meanwhile", "offsite")).await?;
-    let failed = cluster.wait_for("etcdb", "meanwhile", 3 * MINUTE, is_terminal).await?;
-    ensure!(failed["status"]["failure"]["reason"] == "OwnedByAnother", "{failed:#}");
-    cluster.kubectl(&["annotate", "etcdb", "before", &delete_annotation(&cluster, "before").await?]).await?;
-    cluster
-        .wait_for("etcdb", "before", 2 * MINUTE, |b| b.to_string().contains("belong to the hosts"))
-        .await
-        .context("the deletion is refused by the agent")?;
-    ensure!(files(&prefix(&cluster, &uid))? == before, "something was written or deleted in another's prefix");
-
-    // Not by any value: the UID is what somebody looked up.
-    cluster.kubectl(&["annotate", "etcdbl", "offsite", &format!("{TAKE_OVER}=yes")]).await?;
-    cluster
-        .wait_for("etcdbl", "offsite", MINUTE, |l| {
-            condition(l, "Ready").is_some_and(|r| r["message"].as_str().unwrap().contains("\"yes\""))
-        })
-        .await?;
-    cluster.kubectl(&["annotate", "etcdb", "before", "etcd.lifeboat.dev/delete-archive-"]).await?;
-    let begun = std::time::Instant::now();
-    cluster.kubectl(&["annotate", "--overwrite", "etcdbl", "offsite", &annotation]).await?;
-    let ready = |l: &Value| is_condition(l, "Writable", "True") && is_condition(l, "Ready", "True");
-    let taken = cluster.wait_for("etcdbl", "offsite", MINUTE, ready).await?;
-    println!("taken over {:?} after the annotation", begun.elapsed());
-    let words = condition(&taken, "Writable").unwrap()["message"].as_str().unwrap();
-    ensure!(words.contains("remove the annotation"), "{words}");
-    let (rebuilt, document) = (host_ids(&cluster)?, owner(&cluster, &uid)?);
-    println!("owner.json: {document}");
-    ensure!(listed(&document).iter().all(|host| rebuilt.values().any(|id| id == host)), "{document}");
-    ensure!(rebuilt.values().any(|id| document["payload"]["takenOver"]["by"] == id.as_str()), "{document}");
-    cluster.kubectl(&["annotate", "etcdbl", "offsite", &format!("{TAKE_OVER}-")]).await?;
-    cluster
-        .wait_for("etcdbl", "offsite", MINUTE, |l| {
-            ready(l) && !condition(l, "Writable").unwrap()["message"].as_str().unwrap().contains("annotation")
-        })
-        .await?;
-    complete(&cluster, "after").await?;
-    cluster.relist("offsite").await?;
-    ensure!(!left.exists(), "its owners leave it too: that others did shows nothing");
-    cluster.wait_for("etcdbs", "held", MINUTE, |s| is_condition(s, "Ready", "True")).await?;
-
-    // The former owners come back, as they were.
-    rebuild(&mut cluster, Some(&former)).await?;
-    wait_refused(&cluster).await?;
-    let document = owner(&cluster, &uid)?;
-    ensure!(former.values().all(|id| !listed(&document).contains(id)), "{document}");
+async fn every_node_is_listed_as_an_owner() -> Result<()> {
+    let name = "owners";
+    let cluster = Plain.attach(name).await?;
+    cluster.create_location(name).await?;
+    wait_all_listed(&cluster, &prefix(&cluster, &cluster.back_up(name, name).await?)).await?;
     cluster.shutdown().await
 }
 
-async fn delete_annotation(cluster: &TestCluster, name: &str) -> Result<String> {
-    let object = cluster.get("etcdb", name).await?.unwrap();
-    Ok(format!("etcd.lifeboat.dev/delete-archive={}", object["status"]["backupId"].as_str().unwrap()))
-}
-
-/// The manifest of a backup, in the bucket.
-fn manifest_file(cluster: &TestCluster, done: &Value) -> PathBuf {
-    let archive = done["status"]["archive"].as_str().unwrap();
-    cluster.bed.s3().bucket_dir(BUCKET).join(archive.trim_start_matches(&format!("s3://{BUCKET}/")))
+/// Whatever is requested fails with the reason.
+async fn nothing_is_written_or_deleted(cluster: &TestCluster, done: &Value) -> Result<()> {
+    let before = files(&prefix(cluster, done))?;
+    // Others' archives may be read, so listings continue; only the daily clean-up that follows one does not.
+    cluster.relist("offsite").await?;
+    cluster.apply(&schedule("held", "@yearly", "offsite")).await?;
+    cluster.wait_true("etcdbs", "held", "Stalled").await?;
+    cluster.apply(&backup("meanwhile", "offsite")).await?;
+    let failed = cluster.wait_until("etcdb", "meanwhile", is_terminal).await?;
+    ensure!(failed["status"]["failure"]["reason"] == "OwnedByAnother", "{failed:#}");
+    cluster.annotate("etcdb", "before", "delete-archive", Some(text(done, "/status/backupId"))).await?;
+    let is_refused = |b: &Value| text(b, "/status/execution/result/error/reason") == "OwnedByAnother";
+    cluster.wait_until("etcdb", "before", is_refused).await.context("the agent refuses the deletion")?;
+    cluster.annotate("etcdb", "before", "delete-archive", None).await?;
+    ensure!(files(&prefix(cluster, done))? == before, "something was written or deleted in another's prefix");
+    Ok(())
 }
 
 #[tokio::test]
-async fn manifests_are_signed_and_an_altered_one_is_refused() -> Result<()> {
-    let cluster = TestCluster::start(ClusterSetup::named("signed")).await?;
+async fn rebuilt_nodes_write_nothing_until_they_have_taken_the_prefix_over() -> Result<()> {
+    let mut cluster = TestCluster::start(ClusterSetup::two_nodes("owner")).await?;
     cluster.create_location("offsite").await?;
-    let done = complete(&cluster, "signed").await?;
-    let node = done["status"]["assignment"]["nodeName"].as_str().unwrap();
-    let envelope: Value = serde_json::from_slice(&std::fs::read(manifest_file(&cluster, &done))?)?;
-    let key = envelope["keyId"].as_str().context("the manifest names no key")?.to_owned();
-    let secret = cluster.get("secret", "lifeboat-installation").await?.context("the operator made no Secret")?;
-    ensure!(secret["immutable"] == json!(true) && secret["data"]["signing.pub"].is_string(), "the Secret's shape");
-    // Every host gains the key, and nobody else on it may read it.
-    for name in cluster.node_names() {
-        let keys = cluster.node(&name)?.path("/var/lib/lifeboat/keys");
-        eventually("the key on every host", MINUTE, async || {
-            anyhow::Ok(keys.join(format!("installation-{key}.key")).exists().then_some(()))
+    let done = cluster.back_up("before", "offsite").await?;
+    let (uid, prefix, former) = (cluster.cluster_uid().await?, prefix(&cluster, &done), host_ids(&cluster)?);
+    wait_all_listed(&cluster, &prefix).await?;
+
+    rebuild(&mut cluster, None).await?;
+    let left = leave_behind(&cluster, &done)?;
+    let refused = wait_refused(&cluster, "offsite").await?;
+    ensure_names(message(&refused, "Ready"), &[&format!("{TAKE_OVER}={uid}"), "prefix of its own"])?;
+    nothing_is_written_or_deleted(&cluster, &done).await?;
+
+    cluster.annotate("etcdbl", "offsite", "take-over", Some(&uid)).await?;
+    let is_ready = |l: &Value| is_condition(l, "Writable", "True") && is_condition(l, "Ready", "True");
+    let taken = cluster.wait_until("etcdbl", "offsite", is_ready).await?;
+    ensure_names(message(&taken, "Writable"), &[TAKE_OVER])?;
+    let (rebuilt, (document, hosts)) = (host_ids(&cluster)?, owner(&prefix)?);
+    ensure!(hosts.iter().all(|host| rebuilt.values().any(|id| id == host)), "{document}");
+    ensure!(rebuilt.values().any(|id| document["takenOver"]["by"] == id.as_str()), "{document}");
+    cluster.annotate("etcdbl", "offsite", "take-over", None).await?;
+    cluster.wait_until("etcdbl", "offsite", |l| is_ready(l) && !message(l, "Writable").contains(TAKE_OVER)).await?;
+    cluster.back_up("after", "offsite").await?;
+    cluster.relist("offsite").await?;
+    ensure!(!left.exists(), "the owners do not remove it either, so that others did not shows nothing");
+    cluster.wait_true("etcdbs", "held", "Ready").await?;
+
+    // The former owners come back, and are no longer owners.
+    rebuild(&mut cluster, Some(&former)).await?;
+    wait_refused(&cluster, "offsite").await?;
+    let (document, hosts) = owner(&prefix)?;
+    ensure!(former.values().all(|id| !hosts.contains(id)), "{document}");
+    cluster.shutdown().await
+}
+
+/// The value must be the UID, which somebody has looked up.
+#[tokio::test]
+async fn a_take_over_with_another_value_is_refused() -> Result<()> {
+    let name = "takeoveryes";
+    let cluster = Plain.attach(name).await?;
+    let prefix = cluster.create_location_of_other_hosts(name).await?;
+    wait_refused(&cluster, name).await?;
+    let before = files(&prefix)?;
+    cluster.annotate("etcdbl", name, "take-over", Some("yes")).await?;
+    let refused = cluster.wait_until("etcdbl", name, |l| message(l, "Ready").contains("\"yes\"")).await?;
+    ensure!(reason(&refused, "Writable") == "OwnedByAnother" && files(&prefix)? == before, "{refused:#}");
+    cluster.shutdown().await
+}
+
+/// A backup, the key that signed it, and the command line for its location.
+struct SignedBackup {
+    id: String,
+    manifest: PathBuf,
+    key: String,
+    /// The keys of the node that made it.
+    host_keys: String,
+    lifeboat: CommandLine,
+}
+
+impl SignedBackup {
+    async fn make(cluster: &TestCluster, name: &str) -> Result<Self> {
+        cluster.create_location(name).await?;
+        let done = cluster.back_up(name, name).await?;
+        let manifest = cluster.place_of(&done).join("manifest.json");
+        let envelope: Value = serde_json::from_slice(&std::fs::read(&manifest)?)?;
+        let host_keys = cluster.node(text(&done, "/status/assignment/nodeName"))?.path("/var/lib/lifeboat/keys");
+        Ok(Self {
+            id: text(&done, "/status/backupId").to_owned(),
+            manifest,
+            key: envelope["keyId"].as_str().context("the manifest names no key")?.to_owned(),
+            host_keys: host_keys.to_string_lossy().into_owned(),
+            lifeboat: CommandLine::set_up(cluster, &cluster.s3_objects(name, name))?,
         })
-        .await?;
-        let mode =
-            |path: &Path| std::os::unix::fs::PermissionsExt::mode(&std::fs::metadata(path).unwrap().permissions());
-        ensure!(mode(&keys) & 0o777 == 0o700);
-        ensure!(std::fs::read_dir(&keys)?.all(|entry| mode(&entry.unwrap().path()) & 0o777 == 0o600));
     }
-    // Gone with an older etcd: the cached key signs.
-    cluster.kubectl(&["delete", "secret", "lifeboat-installation"]).await?;
-    let again = complete(&cluster, "without-secret").await?;
-    let later: Value = serde_json::from_slice(&std::fs::read(manifest_file(&cluster, &again))?)?;
-    ensure!(later["keyId"] == key.as_str(), "{later:#}");
 
-    let keys = cluster.node(node)?.path("/var/lib/lifeboat/keys");
-    let id = done["status"]["backupId"].as_str().unwrap();
-    let lifeboat = CommandLine::set_up(&cluster, &cluster.s3_objects("offsite", "offsite"))?;
-    let known = keys.to_string_lossy().into_owned();
-    let (code, said) = lifeboat.run(&["backup", "verify", id, "--host-keys", &known]).await?;
-    ensure!(code == Some(0) && said.contains(&format!("signed by {key}, a key known")), "{code:?} {said}");
-    let (code, said) = lifeboat.run(&["backup", "verify", id, "--host-keys", "/nowhere"]).await?;
-    ensure!(code == Some(0) && said.contains("not known on this machine"), "{code:?} {said}");
-    let public = keys.join(format!("installation-{key}.pub"));
-    let trust = ["backup", "describe", id, "-o", "json", "--host-keys", "/nowhere", "--trust-keys"];
-    let (code, said) = lifeboat.run(&[&trust[..], &[&public.to_string_lossy()]].concat()).await?;
-    let described: Value = serde_json::from_str(&said)?;
-    ensure!(code == Some(0) && described["signature"] == json!({"state": "Valid", "keyId": key}), "{described:#}");
+    /// The signature's state, by the JSON of `describe`.
+    async fn signature(&self, keys: &[&str]) -> Result<Value> {
+        let (code, said) = self.lifeboat.run(&[&["backup", "describe", &self.id, "-o", "json"], keys].concat()).await?;
+        ensure!(code == Some(0), "{code:?} {said}");
+        Ok(serde_json::from_str::<Value>(&said)?["signature"].take())
+    }
+}
 
-    let state = cluster.bed.dir().join("keygen").to_string_lossy().into_owned();
+#[tokio::test]
+async fn every_node_keeps_the_signing_key_where_only_root_reads_it() -> Result<()> {
+    let cluster = Plain.attach("hostkeys").await?;
+    let key = SignedBackup::make(&cluster, "hostkeys").await?.key;
+    let secret = cluster.object("secret", "lifeboat-installation").await?;
+    ensure!(secret["immutable"] == json!(true) && secret["data"]["signing.pub"].is_string(), "the Secret's shape");
+    let mode = |path: &Path| std::fs::metadata(path).unwrap().permissions().mode() & 0o777;
+    for node in cluster.bed.nodes() {
+        let keys = node.path("/var/lib/lifeboat/keys");
+        let file = keys.join(format!("installation-{key}.key"));
+        eventually("the key on every node", LIMIT, async || anyhow::Ok(file.exists().then_some(()))).await?;
+        ensure!(mode(&keys) == 0o700);
+        ensure!(std::fs::read_dir(&keys)?.all(|entry| mode(&entry.unwrap().path()) == 0o600));
+    }
+    cluster.shutdown().await
+}
+
+/// As after the restore of an older etcd.
+#[tokio::test]
+async fn without_the_secret_the_cached_key_signs() -> Result<()> {
+    let cluster = TestCluster::start(ClusterSetup::one_node("cachedkey")).await?;
+    let first = SignedBackup::make(&cluster, "first").await?;
+    cluster.delete("secret", "lifeboat-installation").await?;
+    ensure!(SignedBackup::make(&cluster, "second").await?.key == first.key);
+    cluster.shutdown().await
+}
+
+#[tokio::test]
+async fn a_signature_is_valid_only_with_a_key_that_is_known_or_trusted() -> Result<()> {
+    let cluster = Plain.attach("signed").await?;
+    let signed = SignedBackup::make(&cluster, "signed").await?;
+    let valid = json!({"state": "Valid", "keyId": signed.key});
+    ensure!(signed.signature(&["--host-keys", &signed.host_keys]).await? == valid);
+    let public = format!("{}/installation-{}.pub", signed.host_keys, signed.key);
+    ensure!(signed.signature(&["--host-keys", "/nowhere", "--trust-keys", &public]).await? == valid);
+    ensure!(signed.signature(&["--host-keys", "/nowhere"]).await?["state"] != "Valid");
+    for (keys, is_known) in [(signed.host_keys.as_str(), true), ("/nowhere", false)] {
+        let (code, said) = signed.lifeboat.run(&["backup", "verify", &signed.id, "--host-keys", keys]).await?;
+        ensure!(code == Some(0) && said.contains(&signed.key), "{code:?} {said}");
+        ensure!(said.contains("--trust-keys") != is_known, "{said}");
+    }
+    cluster.shutdown().await
+}
+
+#[tokio::test]
+async fn keygen_makes_a_host_key_and_does_not_replace_it() -> Result<()> {
+    let cluster = Plain.attach("keygen").await?;
+    let lifeboat = CommandLine::set_up(&cluster, &cluster.s3_objects("keygen", "keygen"))?;
+    let state = lifeboat.path("state");
     let (code, said) = lifeboat.run(&["keygen", "--state-dir", &state]).await?;
     ensure!(code == Some(0) && said.contains("/keys/host-"), "{code:?} {said}");
+    let before = files(Path::new(&state))?;
     let (code, said) = lifeboat.run(&["keygen", "--state-dir", &state]).await?;
-    ensure!(code == Some(4) && said.contains("not replaced"), "{code:?} {said}");
+    ensure!(code == Some(4) && files(Path::new(&state))? == before, "{code:?} {said}");
+    assert_message("keygen_with_existing_key", &said);
+    Ok(())
+}
 
-    let file = manifest_file(&cluster, &done);
-    let altered = std::fs::read_to_string(&file)?.replace("\"level\":\"Content\"", "\"level\":\"Members\"");
+#[tokio::test]
+async fn an_altered_manifest_is_refused() -> Result<()> {
+    let cluster = Plain.attach("altered").await?;
+    let SignedBackup { id, manifest, host_keys, lifeboat, .. } = SignedBackup::make(&cluster, "altered").await?;
+    let intact = cluster.back_up("altered-not", "altered").await?;
+    let altered = std::fs::read_to_string(&manifest)?.replace("\"level\":\"Content\"", "\"level\":\"Members\"");
     // A new file: beside the old one the store keeps its checksum, and would refuse to give it out.
-    std::fs::remove_file(&file)?;
-    std::fs::write(&file, altered)?;
+    std::fs::remove_file(&manifest)?;
+    std::fs::write(&manifest, altered)?;
     for command in ["verify", "describe"] {
-        let (code, said) = lifeboat.run(&["backup", command, id, "--host-keys", &known]).await?;
-        ensure!(code == Some(1) && said.contains("INVALID"), "{command}: {code:?} {said}");
+        let (code, said) = lifeboat.run(&["backup", command, &id, "--host-keys", &host_keys]).await?;
+        ensure!(code == Some(1), "{command}: {code:?} {said}");
+        assert_message("signature_is_invalid", said.lines().last().unwrap_or_default());
     }
-    let (code, said) = lifeboat.run(&["backup", "list", "--host-keys", &known]).await?;
-    println!("{said}");
-    ensure!(code == Some(0) && said.contains("INVALID") && said.contains("known"), "{code:?} {said}");
+    let (code, said) = lifeboat.run(&["backup", "list", "--host-keys", &host_keys]).await?;
+    ensure!(code == Some(0), "{code:?} {said}");
+    ensure_names(line_naming(&said, &id)?, &["INVALID"])?;
+    ensure_names(line_naming(&said, text(&intact, "/status/backupId"))?, &[" known"])?;
     cluster.shutdown().await
 }

@@ -9,7 +9,6 @@ use lifeboat_e2e::fill::connect;
 use lifeboat_e2e::manifests::backup;
 use lifeboat_e2e::requests::{approve, planned, reason, restore};
 use lifeboat_e2e::wait::eventually;
-use lifeboat_testbed::TestbedOptions;
 use serde_json::{Value, json};
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -18,10 +17,6 @@ const KUBE_SYSTEM: &str = "/registry/namespaces/kube-system";
 const LOCATION: &str = "/var/lib/lifeboat/locations/bucket/location.yaml";
 /// State of a host that is none of this cluster's.
 const STRANGER: &str = "/run/lifeboat-of-another";
-
-async fn uid(cluster: &TestCluster) -> Result<String> {
-    cluster.bed.kubectl(&["get", "namespace", "kube-system", "-o", "jsonpath={.metadata.uid}"]).await
-}
 
 /// Another cluster's archive: taken by a host that nobody here knows, while kube-system has another UID.
 async fn archive_of(cluster: &TestCluster, own: &str, other: &str) -> Result<Value> {
@@ -45,20 +40,18 @@ async fn archive_of(cluster: &TestCluster, own: &str, other: &str) -> Result<Val
 
 #[tokio::test]
 async fn a_backup_of_another_cluster_is_restored_where_allowed_and_its_archives_are_taken_over_first() -> Result<()> {
-    let bed = TestbedOptions { masters: 1, ..TestbedOptions::default() };
-    let mut cluster =
-        TestCluster::start(ClusterSetup { restores: true, bed, ..ClusterSetup::named("of-another") }).await?;
+    let mut cluster = TestCluster::start(ClusterSetup::restorable("of-another", 1)).await?;
     cluster.create_location("bucket").await?;
-    let own = uid(&cluster).await?;
+    let own = cluster.cluster_uid().await?;
     let last = if own.ends_with('0') { '1' } else { '0' };
     let other = format!("{}{last}", &own[..own.len() - 1]);
     let taken = archive_of(&cluster, &own, &other).await?;
     let (id, sha256) = (taken["backupId"].as_str().context("no ID")?, taken["sha256"].as_str().context("no digest")?);
-    cluster.bed.kubectl(&["-n", "default", "create", "configmap", "after"]).await?;
+    cluster.create_marker("after").await?;
 
     let mut wanted = restore("theirs", &json!({"archive": {"locationRef": {"name": "bucket"}, "backupId": id}}));
     cluster.apply(&wanted).await?;
-    let refused = cluster.wait_for("etcdr", "theirs", MINUTE, |r| reason(r, "Ready") == "ArchiveMissing").await?;
+    let refused = cluster.wait_reason("etcdr", "theirs", "ArchiveMissing").await?;
     let words = condition(&refused, "Ready").unwrap()["message"].as_str().unwrap();
     ensure!(words.contains("etcd.lifeboat.dev/allow-other-cluster"), "{words}");
     wanted["metadata"]["annotations"] =
@@ -72,9 +65,8 @@ async fn a_backup_of_another_cluster_is_restored_where_allowed_and_its_archives_
         .wait_for_while_restarting("etcdr", "theirs", 4 * MINUTE, |r| reason(r, "Ready") == "Restored")
         .await
         .context("restored")?;
-    ensure!(uid(&cluster).await? == other, "this is not the other cluster");
-    let left = cluster.bed.kubectl(&["-n", "default", "get", "configmaps", "-o", "name"]).await?;
-    ensure!(!left.contains("after"), "{left}");
+    ensure!(cluster.cluster_uid().await? == other, "this is not the other cluster");
+    ensure!(cluster.markers().await?.is_empty(), "a later object is still there");
 
     // A kubelet ends pods that the restored API does not know; their successors find out whose archives these are.
     for node in cluster.node_names() {

@@ -1,14 +1,17 @@
 //! The main job on real components: a schedule makes verified backups that stock tools can restore.
 
-use std::path::Path;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use lifeboat_e2e::cluster::{BUCKET, ClusterSetup, ServingProcess, TestCluster, is_condition, is_terminal};
-use lifeboat_e2e::command_line::CommandLine;
+use lifeboat_e2e::cluster::{BUCKET, ClusterSetup, ServingProcess, TestCluster};
+use lifeboat_e2e::command_line::{CommandLine, expect_corrupt};
 use lifeboat_e2e::kstatus::{Kstatus, kstatus};
-use lifeboat_e2e::manifests::{backup, schedule};
+use lifeboat_e2e::manifests::schedule;
+use lifeboat_e2e::shared::SharedCluster::Plain;
+use lifeboat_e2e::steps::{LIMIT, data_file, ensure_names, file_names, flip_bit, manual_schedule, text, with};
 use lifeboat_e2e::stock_tools::{run, s3cmd};
 use lifeboat_e2e::wait::eventually;
 use lifeboat_ports::free_port;
@@ -17,9 +20,21 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use tokio::process::Command;
 
+/// etcd's keys of the objects that [`create_config_maps`] makes.
+const KEYS: &str = "/registry/configmaps/default/stock-";
+
+async fn create_config_maps(cluster: &TestCluster) -> Result<()> {
+    for index in 0..20 {
+        let metadata = json!({"name": format!("stock-{index}"), "namespace": "default"});
+        let data = json!({"value": "x".repeat(index * 500)});
+        cluster.apply(&json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data})).await?;
+    }
+    Ok(())
+}
+
 /// Fetches a backup's archive with stock tools and unpacks it: path of the snapshot file.
-async fn fetch(cluster: &TestCluster, backup: &Value) -> Result<std::path::PathBuf> {
-    let dir = cluster.bed.dir().join("fetched");
+async fn fetch(cluster: &TestCluster, backup: &Value) -> Result<PathBuf> {
+    let dir = cluster.bed.dir().join(text(backup, "/metadata/name"));
     std::fs::create_dir_all(&dir)?;
     let url = backup["status"]["archive"].as_str().context("no archive")?;
     let manifest_path = dir.join("manifest.json");
@@ -37,25 +52,17 @@ async fn fetch(cluster: &TestCluster, backup: &Value) -> Result<std::path::PathB
     Ok(snapshot)
 }
 
-/// Every key and value below /registry/configmaps/default/ that an etcd serves.
-async fn config_maps(etcdctl: &Path, endpoint: &str) -> Result<Value> {
-    let text =
-        run(etcdctl, &["--endpoints", endpoint, "get", "--prefix", "/registry/configmaps/default/", "-w", "json"])
-            .await?;
-    let found: Value = serde_json::from_str(&text)?;
-    Ok(found["kvs"]
-        .as_array()
-        .context("no keys")?
-        .iter()
-        .map(|kv| json!([kv["key"], kv["value"], kv["mod_revision"]]))
-        .collect())
+/// Keys, values and revisions in etcdctl's JSON.
+fn entries(listing: &str) -> Result<Vec<Value>> {
+    let found: Value = serde_json::from_str(listing)?;
+    let entry = |kv: &Value| json!([kv["key"], kv["value"], kv["mod_revision"]]);
+    Ok(found["kvs"].as_array().context("no keys")?.iter().map(entry).collect())
 }
 
 /// Restores a snapshot with the line's own etcdutl, starts an etcd on it, and gives the config maps it serves.
-async fn served_after_restore(cluster: &TestCluster, snapshot: &Path, line: EtcdLine) -> Result<Value> {
+async fn served_after_restore(cluster: &TestCluster, snapshot: &Path, line: EtcdLine) -> Result<Vec<Value>> {
     let tool = |name: &str| cluster.bed.binaries().of_line(line, name);
-    let data = cluster.bed.dir().join("restored");
-    let _ = std::fs::remove_dir_all(&data);
+    let data = snapshot.with_file_name("restored");
     run(tool("etcdutl"), &["snapshot", "restore", &snapshot.to_string_lossy(), "--data-dir", &data.to_string_lossy()])
         .await?;
     let (client, peer) = (free_port(), free_port());
@@ -75,217 +82,191 @@ async fn served_after_restore(cluster: &TestCluster, snapshot: &Path, line: Etcd
         .kill_on_drop(true)
         .spawn()?;
     let etcdctl = tool("etcdctl");
-    let served = eventually("the restored etcd", Duration::from_secs(30), || async {
-        config_maps(&etcdctl, &endpoint).await.map(Some)
+    let served = eventually("the restored etcd", LIMIT, || async {
+        entries(&run(&etcdctl, &["--endpoints", &endpoint, "get", "--prefix", KEYS, "-w", "json"]).await?).map(Some)
     })
     .await;
     etcd.kill().await?;
     served
 }
 
-async fn scheduled_backup_restores_with_stock_tools(line: EtcdLine, name: &str) -> Result<()> {
-    let cluster = TestCluster::start(ClusterSetup { etcd_line: line, ..ClusterSetup::named(name) }).await?;
-    for index in 0..20 {
-        let value = format!("--from-literal=value={}", "x".repeat(index * 500));
-        cluster.bed.kubectl(&["-n", "default", "create", "configmap", &format!("before-{index}"), &value]).await?;
-    }
-    cluster.create_location("offsite").await?;
-    cluster.apply(&schedule("every-minute", "*/1 * * * *", "offsite")).await?;
-    let good = eventually("two scheduled backups", Duration::from_secs(180), || async {
-        let mut backups = cluster.list("etcdb").await?;
-        backups.retain(|b| is_condition(b, "Complete", "True"));
-        anyhow::Ok((backups.len() >= 2).then_some(backups))
-    })
-    .await
-    .with_context(|| cluster.log_tails())?;
-
-    // What people read.
-    let printed = cluster.kubectl(&["get", "etcdbs,etcdb,etcdbl,etcdm"]).await?;
-    println!("{printed}");
-    ensure!(!printed.contains("<invalid>") && !printed.contains("<unknown>"), "{printed}");
-    for header in [
-        "SCHEDULE",
-        "LAST SUCCESS",
-        "NEXT",
-        "REVISION",
-        "VERIFIED",
-        "DURATION",
-        "PROVIDER",
-        "LAST CHECKED",
-        "DB SIZE",
-        "LEADER",
-    ] {
-        ensure!(printed.contains(header), "column {header} is missing:\n{printed}");
-    }
-    ensure!(printed.contains("Content") && printed.contains("S3") && printed.contains("Complete"), "{printed}");
-    for wide in ["etcdbs", "etcdb", "etcdbl", "etcdm"] {
-        println!("{}", cluster.kubectl(&["get", wide, "-o", "wide"]).await?);
-    }
-    let first = good[0]["metadata"]["name"].as_str().unwrap();
-    cluster.kubectl(&["wait", "--for=condition=Complete", &format!("etcdb/{first}"), "--timeout=5s"]).await?;
-    cluster.kubectl(&["wait", "--for=condition=Ready", &format!("etcdb/{first}"), "--timeout=5s"]).await?;
-    ensure!(good.iter().all(|b| kstatus(b) == Kstatus::Current), "kstatus: {good:#?}");
-    // Every digit of what a run costs the API server is counted by it.
-    let selected =
-        cluster.kubectl(&["get", "etcdb", "--field-selector", "status.phase=Complete", "-o", "name"]).await?;
-    ensure!(selected.contains(first), "selectable field status.phase: {selected}");
-
-    // What stock tools make of the archive.
-    let newest = good.iter().max_by_key(|b| b["metadata"]["name"].as_str().unwrap().to_owned()).unwrap();
-    let snapshot = fetch(&cluster, newest).await?;
-    let status_text = run(
-        cluster.bed.binaries().of_line(line, "etcdutl"),
-        &["snapshot", "status", &snapshot.to_string_lossy(), "-w", "json"],
-    )
-    .await?;
-    let status: Value = serde_json::from_str(&status_text)?;
-    let shown = &newest["status"];
+/// Stock tools agree with the backup's status, and restore what the cluster holds.
+async fn check_with_stock_tools(cluster: &TestCluster, backup: &Value, line: EtcdLine) -> Result<()> {
+    let snapshot = fetch(cluster, backup).await?;
+    let status_by = async |line: EtcdLine| -> Result<Value> {
+        let etcdutl = cluster.bed.binaries().of_line(line, "etcdutl");
+        let said = run(etcdutl, &["snapshot", "status", &snapshot.to_string_lossy(), "-w", "json"]).await?;
+        Ok(serde_json::from_str(&said)?)
+    };
+    let (status, shown) = (status_by(line).await?, &backup["status"]);
     ensure!(status["revision"] == shown["revision"], "revision: etcdutl {status}, status {shown:#}");
     // The etcdutl of 3.5 counts every entry; later ones count user keys that are alive.
-    let counting = cluster.bed.binaries().of_line(EtcdLine::V3_5, "etcdutl");
-    let counted: Value = serde_json::from_str(
-        &run(counting, &["snapshot", "status", &snapshot.to_string_lossy(), "-w", "json"]).await?,
-    )?;
-    ensure!(counted["totalKey"] == shown["keys"], "keys: etcdutl {status}, status {shown:#}");
+    let counted = status_by(EtcdLine::V3_5).await?;
+    ensure!(counted["totalKey"] == shown["keys"], "keys: etcdutl {counted}, status {shown:#}");
     ensure!(shown["sizeBytes"] == std::fs::metadata(&snapshot)?.len(), "size: {shown:#}");
     ensure!(shown["sha256"] == hex::encode(Sha256::digest(std::fs::read(&snapshot)?)), "sha256: {shown:#}");
-    let live = cluster
-        .bed
-        .etcdctl(&cluster.bed.nodes()[0], &["get", "--prefix", "/registry/configmaps/default/", "-w", "json"])
-        .await?;
-    let live: Value = serde_json::from_str(&live)?;
-    let live: Value =
-        live["kvs"].as_array().unwrap().iter().map(|kv| json!([kv["key"], kv["value"], kv["mod_revision"]])).collect();
-    let served = served_after_restore(&cluster, &snapshot, line).await?;
-    ensure!(served == live, "the restored etcd serves other keys");
-    ensure!(served.as_array().unwrap().len() >= 20);
-    the_command_line_finds_the_same(&cluster, newest, &snapshot).await?;
-    cluster.shutdown().await
-}
-
-/// `lifeboat backup …` on a file that describes the location, with no API server asked.
-async fn the_command_line_finds_the_same(cluster: &TestCluster, newest: &Value, snapshot: &Path) -> Result<()> {
-    let lifeboat = CommandLine::set_up(cluster, &cluster.s3_objects("offsite", "offsite"))?;
-    let id = newest["status"]["backupId"].as_str().unwrap();
-    let (code, listed) = lifeboat.backup(&["list"]).await?;
-    println!("{listed}");
-    ensure!(code == Some(0) && listed.contains(id) && listed.starts_with("BACKUP"), "{code:?} {listed}");
-    let (_, described) = lifeboat.backup(&["describe", id, "-o", "json"]).await?;
-    let described: Value = serde_json::from_str(&described)?;
-    ensure!(described["snapshot"]["revision"] == newest["status"]["revision"], "{described:#}");
-    let (code, verified) = lifeboat.backup(&["verify", id]).await?;
-    ensure!(code == Some(0) && verified.contains("whole and sound"), "{code:?} {verified}");
-    let file = lifeboat.path("etcd-{time}.db");
-    let (code, said) = lifeboat.backup(&["fetch", id, "--file", &file]).await?;
-    let fetched = lifeboat.dir.join(format!("etcd-{}.db", &id[..15]));
-    ensure!(code == Some(0) && std::fs::read(&fetched)? == std::fs::read(snapshot)?, "{code:?} {said}");
-    let (code, said) = lifeboat.backup(&["fetch", id, "--file", &file]).await?;
-    ensure!(code == Some(4) && said.contains("not overwritten"), "{code:?} {said}");
-    let (code, said) = lifeboat.backup(&["verify", "20200101-000000-00000000"]).await?;
-    ensure!(code == Some(4) && said.contains("holds no archive"), "{code:?} {said}");
-
-    // Damage in the bucket is found, and no file is left behind.
-    let archive = newest["status"]["archive"].as_str().unwrap();
-    let path = archive
-        .trim_start_matches(&format!("s3://{BUCKET}/"))
-        .replace("manifest.json", described["data"].as_str().unwrap());
-    let stored = cluster.bed.s3().bucket_dir(BUCKET).join(path);
-    let mut bytes = std::fs::read(&stored)?;
-    let middle = bytes.len() / 2;
-    bytes[middle] ^= 1;
-    std::fs::write(&stored, &bytes)?;
-    let damaged = lifeboat.path("damaged.db");
-    let (code, said) = lifeboat.backup(&["fetch", id, "--file", &damaged]).await?;
-    ensure!(code == Some(1) && said.contains("corrupt"), "{code:?} {said}");
-    ensure!(
-        std::fs::read_dir(&lifeboat.dir)?.all(|entry| !entry
-            .unwrap()
-            .file_name()
-            .to_string_lossy()
-            .contains("damaged"))
-    );
+    let live = entries(&cluster.bed.etcdctl(&cluster.bed.nodes()[0], &["get", "--prefix", KEYS, "-w", "json"]).await?)?;
+    let served = served_after_restore(cluster, &snapshot, line).await?;
+    ensure!(served == live && served.len() == 20, "the restored etcd serves other keys");
     Ok(())
 }
 
+/// The test that waits for real cron times.
 #[tokio::test]
 async fn a_schedule_on_etcd_3_6_makes_backups_that_stock_tools_restore() -> Result<()> {
-    scheduled_backup_restores_with_stock_tools(EtcdLine::V3_6, "sched36").await
-}
-
-async fn backup_by_hand(line: EtcdLine, name: &str) -> Result<()> {
-    let cluster = TestCluster::start(ClusterSetup { etcd_line: line, ..ClusterSetup::named(name) }).await?;
-    cluster.bed.kubectl(&["-n", "default", "create", "configmap", "before"]).await?;
-    cluster.create_location("offsite").await?;
-    cluster.apply(&backup("by-hand", "offsite")).await?;
-    let done = cluster.wait_for("etcdb", "by-hand", Duration::from_secs(60), is_terminal).await?;
-    ensure!(is_condition(&done, "Complete", "True"), "{done:#}");
-    let snapshot = fetch(&cluster, &done).await?;
-    let served = served_after_restore(&cluster, &snapshot, line).await?;
-    ensure!(served.to_string().len() > 100, "{served}");
-    probes_and_metrics(&cluster, done["status"]["assignment"]["nodeName"].as_str().unwrap()).await?;
+    let name = "cron";
+    let cluster = Plain.attach(name).await?;
+    create_config_maps(&cluster).await?;
+    cluster.create_location(name).await?;
+    cluster.apply(&schedule(name, "*/1 * * * *", name)).await?;
+    cluster.wait_runs(name, 1).await?;
+    let runs = cluster.wait_runs(name, 2).await?;
+    ensure!(runs.iter().all(|run| kstatus(run) == Kstatus::Current), "kstatus: {runs:#?}");
+    check_with_stock_tools(&cluster, runs.last().unwrap(), EtcdLine::V3_6).await?;
     cluster.shutdown().await
 }
 
-/// What monitoring reads of both programs.
-async fn probes_and_metrics(cluster: &TestCluster, node: &str) -> Result<()> {
-    for of in [ServingProcess::Operator, ServingProcess::Agent(node)] {
+async fn manual_backup_restores(line: EtcdLine, name: &str) -> Result<()> {
+    let cluster = TestCluster::start(ClusterSetup { etcd_line: line, ..ClusterSetup::one_node(name) }).await?;
+    create_config_maps(&cluster).await?;
+    cluster.create_location("offsite").await?;
+    check_with_stock_tools(&cluster, &cluster.back_up("manual", "offsite").await?, line).await?;
+    cluster.shutdown().await
+}
+
+#[tokio::test]
+async fn a_manual_backup_of_etcd_3_5_restores_with_its_own_tools() -> Result<()> {
+    manual_backup_restores(EtcdLine::V3_5, "manual35").await
+}
+
+#[tokio::test]
+async fn a_manual_backup_of_etcd_3_7_restores_with_its_own_tools() -> Result<()> {
+    manual_backup_restores(EtcdLine::V3_7, "manual37").await
+}
+
+#[tokio::test]
+async fn kubectl_prints_selects_and_waits_for_backups() -> Result<()> {
+    let name = "columns";
+    let cluster = Plain.attach(name).await?;
+    cluster.create_location(name).await?;
+    cluster.apply(&schedule(name, "@yearly", name)).await?;
+    let done = cluster.run_now(name, "1").await?;
+    cluster.wait_true("etcdbs", name, "LastBackupSucceeded").await?;
+    let run = format!("etcdb/{}", text(&done, "/metadata/name"));
+    let get = ["get", "etcdbs/columns", &run, "etcdbl/columns", "etcdm/master-0"];
+    for format in ["--output=", "--output=wide"] {
+        let printed = cluster.kubectl(&[&get[..], &[format]].concat()).await?;
+        ensure!(!printed.contains("<invalid>") && !printed.contains("<unknown>"), "{printed}");
+        ensure_names(&printed, &["SCHEDULE", "LAST SUCCESS", "NEXT", "REVISION", "VERIFIED", "DURATION", "PROVIDER"])?;
+        ensure_names(&printed, &["LAST CHECKED", "DB SIZE", "LEADER", "Content", "S3", "Complete"])?;
+    }
+    for condition in ["--for=condition=Complete", "--for=condition=Ready"] {
+        cluster.kubectl(&["wait", condition, &run, "--timeout=30s"]).await?;
+    }
+    let selected =
+        cluster.kubectl(&["get", "etcdb", "--field-selector", "status.phase=Complete", "-o", "name"]).await?;
+    ensure_names(&selected, &[text(&done, "/metadata/name")])?;
+    cluster.shutdown().await
+}
+
+/// A backup in a new location, and `lifeboat backup` for that location, which asks no API server.
+async fn backup_and_command_line(cluster: &TestCluster, name: &str) -> Result<(Value, CommandLine)> {
+    cluster.create_location(name).await?;
+    Ok((cluster.back_up(name, name).await?, CommandLine::set_up(cluster, &cluster.s3_objects(name, name))?))
+}
+
+#[tokio::test]
+async fn the_command_line_lists_describes_and_verifies_a_backup() -> Result<()> {
+    let cluster = Plain.attach("listed").await?;
+    let (done, lifeboat) = backup_and_command_line(&cluster, "listed").await?;
+    let id = text(&done, "/status/backupId");
+    let (code, listed) = lifeboat.backup(&["list"]).await?;
+    ensure!(code == Some(0) && listed.contains(id) && listed.starts_with("BACKUP"), "{code:?} {listed}");
+    let (_, described) = lifeboat.backup(&["describe", id, "-o", "json"]).await?;
+    let described: Value = serde_json::from_str(&described)?;
+    ensure!(described["snapshot"]["revision"] == done["status"]["revision"], "{described:#}");
+    let (code, verified) = lifeboat.backup(&["verify", id]).await?;
+    ensure!(code == Some(0) && verified.contains(id), "{code:?} {verified}");
+    cluster.shutdown().await
+}
+
+#[tokio::test]
+async fn the_command_line_fetches_what_stock_tools_do_and_overwrites_no_file() -> Result<()> {
+    let cluster = Plain.attach("fetched").await?;
+    let (done, lifeboat) = backup_and_command_line(&cluster, "fetched").await?;
+    let id = text(&done, "/status/backupId");
+    let command = ["fetch", id, "--file", "etcd-{time}.db"];
+    let (code, said) = lifeboat.backup(&command).await?;
+    ensure!(code == Some(0), "{code:?} {said}");
+    let fetched = lifeboat.dir.join(format!("etcd-{}.db", &id[..15]));
+    ensure!(std::fs::read(fetched)? == std::fs::read(fetch(&cluster, &done).await?)?);
+    let (code, said) = lifeboat.backup(&command).await?;
+    ensure!(code == Some(4), "{code:?} {said}");
+    ensure_names(&said, &["not overwritten"])?;
+    cluster.shutdown().await
+}
+
+#[tokio::test]
+async fn the_command_line_refuses_a_backup_id_that_does_not_exist() -> Result<()> {
+    let cluster = Plain.attach("unknownid").await?;
+    let (_, lifeboat) = backup_and_command_line(&cluster, "unknownid").await?;
+    let (code, said) = lifeboat.backup(&["verify", "20200101-000000-00000000"]).await?;
+    ensure!(code == Some(4), "{code:?} {said}");
+    ensure_names(&said, &["holds no archive"])?;
+    cluster.shutdown().await
+}
+
+#[tokio::test]
+async fn an_archive_with_a_flipped_bit_is_neither_verified_nor_fetched() -> Result<()> {
+    let cluster = Plain.attach("flipped").await?;
+    let (done, lifeboat) = backup_and_command_line(&cluster, "flipped").await?;
+    flip_bit(&data_file(&cluster.place_of(&done))?)?;
+    for command in [&["verify", "latest"][..], &["fetch", "latest", "--file", "damaged.db"]] {
+        expect_corrupt(lifeboat.backup(command).await?)?;
+    }
+    ensure!(file_names(&lifeboat.dir) == ["keys", "location.yaml"], "{:?}", file_names(&lifeboat.dir));
+    cluster.shutdown().await
+}
+
+#[tokio::test]
+async fn probes_and_metrics_report_a_healthy_installation() -> Result<()> {
+    let cluster = TestCluster::start(ClusterSetup::one_node("probes")).await?;
+    cluster.create_location("offsite").await?;
+    cluster.back_up("manual", "offsite").await?;
+    let agent = ServingProcess::Agent("master-0");
+    for of in [ServingProcess::Operator, agent] {
         for path in ["/healthz", "/readyz"] {
             let said = cluster.http(of, path).await?;
             ensure!(said == "ok\n", "{path}: {said}");
         }
     }
-    let operator = cluster.http(ServingProcess::Operator, "/metrics").await?;
-    for line in [
+    let of_operator = [
         "lifeboat_operator_leader 1",
         r#"lifeboat_location_available{location="offsite"} 1"#,
-        &format!(r#"lifeboat_member_ready{{node="{node}"}} 1"#),
-    ] {
-        ensure!(operator.contains(line), "no {line} in\n{operator}");
-    }
-    let agent = cluster.http(ServingProcess::Agent(node), "/metrics").await?;
-    for line in [r#"lifeboat_agent_backup_attempts_total{outcome="Succeeded"} 1"#, "lifeboat_agent_member_usable 1"] {
-        ensure!(agent.contains(line), "no {line} in\n{agent}");
-    }
-    Ok(())
+        r#"lifeboat_member_ready{node="master-0"} 1"#,
+    ];
+    ensure_names(&cluster.http(ServingProcess::Operator, "/metrics").await?, &of_operator)?;
+    let of_agent = [r#"lifeboat_agent_backup_attempts_total{outcome="Succeeded"} 1"#, "lifeboat_agent_member_usable 1"];
+    ensure_names(&cluster.http(agent, "/metrics").await?, &of_agent)?;
+    cluster.shutdown().await
 }
 
 #[tokio::test]
-async fn a_backup_by_hand_of_etcd_3_5_restores_with_its_own_tools() -> Result<()> {
-    backup_by_hand(EtcdLine::V3_5, "hand35").await
-}
-
-#[tokio::test]
-async fn a_backup_by_hand_of_etcd_3_7_restores_with_its_own_tools() -> Result<()> {
-    backup_by_hand(EtcdLine::V3_7, "hand37").await
-}
-
-#[tokio::test]
-async fn run_now_starts_a_run_even_where_the_schedule_is_suspended() -> Result<()> {
-    let mut cluster = TestCluster::start(ClusterSetup::named("runnow")).await?;
-    cluster.create_location("offsite").await?;
-    let mut nightly = schedule("nightly", "@yearly", "offsite");
-    nightly["spec"]["suspend"] = json!(true);
-    nightly["spec"]["copies"] = json!(2);
-    cluster.apply(&nightly).await?;
-    cluster.wait_for("etcdbs", "nightly", Duration::from_secs(20), |s| is_condition(s, "Suspended", "True")).await?;
-    for value in ["one", "two"] {
-        cluster
-            .kubectl(&["annotate", "--overwrite", "etcdbs", "nightly", &format!("etcd.lifeboat.dev/run-now={value}")])
-            .await?;
-        let wanted = if value == "one" { 2 } else { 4 };
-        eventually(&format!("{wanted} complete backups"), Duration::from_secs(60), || async {
-            let backups = cluster.list("etcdb").await?;
-            anyhow::Ok((backups.iter().filter(|b| is_condition(b, "Complete", "True")).count() == wanted).then_some(()))
-        })
-        .await
-        .with_context(|| cluster.log_tails())?;
+async fn run_now_makes_every_copy_even_if_the_schedule_is_suspended() -> Result<()> {
+    let name = "runnow";
+    let cluster = Plain.attach(name).await?;
+    cluster.create_location(name).await?;
+    cluster.apply(&with(manual_schedule(name, name, 9), "spec.copies", json!(2))).await?;
+    cluster.wait_true("etcdbs", name, "Suspended").await?;
+    for (value, count) in [("one", 2), ("two", 4)] {
+        cluster.annotate("etcdbs", name, "run-now", Some(value)).await?;
+        ensure!(cluster.wait_runs(name, count).await?.len() == count);
     }
-    let nodes: std::collections::BTreeSet<String> =
+    let nodes: BTreeSet<String> =
         cluster.list("etcdb").await?.iter().map(|b| b["status"]["assignment"]["nodeName"].to_string()).collect();
     ensure!(nodes.len() >= 2, "copies of one slot went to one member: {nodes:?}");
-    let listed = s3cmd(&cluster, &["ls", "--recursive", &format!("s3://{BUCKET}/offsite/")]).await?;
+    let listed = s3cmd(&cluster, &["ls", "--recursive", &format!("s3://{BUCKET}/{name}/")]).await?;
     ensure!(listed.matches("manifest.json").count() == 4 && listed.matches(".db.zst").count() == 4, "{listed}");
-    metrics_outlive_the_operator_and_go_with_their_object(&mut cluster).await?;
     cluster.shutdown().await
 }
 
@@ -301,7 +282,7 @@ async fn gauges(cluster: &TestCluster) -> Result<Vec<String>> {
 
 /// Waits until the gauges are as `holds` wants them.
 async fn wait_gauges(cluster: &TestCluster, holds: impl Fn(&[String]) -> bool) -> Result<Vec<String>> {
-    eventually("the gauges", Duration::from_secs(60), || async {
+    eventually("the gauges", LIMIT, || async {
         let now = gauges(cluster).await?;
         ensure!(holds(&now), "{now:#?}");
         anyhow::Ok(Some(now))
@@ -309,17 +290,23 @@ async fn wait_gauges(cluster: &TestCluster, holds: impl Fn(&[String]) -> bool) -
     .await
 }
 
-async fn metrics_outlive_the_operator_and_go_with_their_object(cluster: &mut TestCluster) -> Result<()> {
-    let all = r#"lifeboat_schedule_retained_backups{schedule="nightly"} 4"#;
-    let before = wait_gauges(cluster, |now| now.iter().any(|line| line.starts_with(all))).await?;
+#[tokio::test]
+async fn metrics_outlive_the_operator_and_go_with_their_object() -> Result<()> {
+    let mut cluster = TestCluster::start(ClusterSetup::one_node("gauges")).await?;
+    cluster.create_location("offsite").await?;
+    cluster.apply(&manual_schedule("nightly", "offsite", 9)).await?;
+    cluster.run_now("nightly", "1").await?;
+    let retained = r#"lifeboat_schedule_retained_backups{schedule="nightly"} 1"#;
+    let before = wait_gauges(&cluster, |now| now.iter().any(|line| line.starts_with(retained))).await?;
     for name in ["schedule_last_success_timestamp_seconds", "last_backup_size_bytes", "location_available"] {
         ensure!(before.iter().any(|line| line.starts_with(&format!("lifeboat_{name}{{"))), "no {name}: {before:#?}");
     }
     cluster.operators[0].terminate(Duration::from_secs(20)).await?;
     cluster.operators[0].restart().await?;
-    wait_gauges(cluster, |now| now == before).await.with_context(|| format!("before: {before:#?}"))?;
+    wait_gauges(&cluster, |now| now == before).await.with_context(|| format!("before: {before:#?}"))?;
     cluster.kubectl(&["delete", "etcdbs/nightly", "etcdbl/offsite"]).await?;
     // The backups are still there, and so is what is said of them.
     let is_of_backups = |line: &String| line.starts_with("lifeboat_last_backup_");
-    wait_gauges(cluster, |now| !now.is_empty() && now.iter().all(is_of_backups)).await.map(drop)
+    wait_gauges(&cluster, |now| !now.is_empty() && now.iter().all(is_of_backups)).await?;
+    cluster.shutdown().await
 }
