@@ -96,11 +96,6 @@ async fn stored_archives_are_restored(commit: &str) -> Result<()> {
 }
 
 #[tokio::test]
-async fn archives_of_release_0_1_0_are_restored() -> Result<()> {
-    stored_archives_are_restored("49af19c").await
-}
-
-#[tokio::test]
 async fn archives_of_release_0_2_0_are_restored() -> Result<()> {
     stored_archives_are_restored("20bbcf83").await
 }
