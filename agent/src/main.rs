@@ -44,8 +44,9 @@ use crate::restore_commands::{RestoreCommand, run_restore_command};
 
 /// Reading, verifying, compressing and uploading go on at once; every further thread costs memory.
 const WORKER_THREADS: usize = 2;
-/// Tokio's default of 2 MiB is too little for nested futures in builds without optimisation.
-const STACK_SIZE: usize = if cfg!(debug_assertions) { 8 << 20 } else { 2 << 20 };
+/// Tokio's default of 2 MiB is too little for nested futures in builds without optimisation. Unused pages cost no
+/// memory, so every build gets the size that the tests ran with.
+const STACK_SIZE: usize = 8 << 20;
 
 fn main() -> ExitCode {
     lifeboat_glibc::heap::keep_small();
