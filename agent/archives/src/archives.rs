@@ -359,7 +359,7 @@ pub struct FetchedArchive {
 impl FetchedArchive {
     /// The control plane's files, still encrypted, if the archive has them. `found` is read without them.
     pub async fn fetch_control_plane_files(&self) -> Result<Option<String>, ArchiveError> {
-        if !self.found.manifest.control_plane.as_ref().is_some_and(|files| files.facts.files > 0) {
+        if self.found.manifest.control_plane.as_ref().is_none_or(|files| files.facts.files < 1) {
             return Ok(None);
         }
         let whole = self.archives.manifests().fetch_with_files(&self.found.manifest.backup_id).await?;
