@@ -9,16 +9,16 @@
 # target/testbed/bin/<line>/etcd, so that several lines stand side by side. Runs may overlap: a lock per module.
 # Where micromamba is installed, Helm of the pinned version comes ready-made from conda-forge.
 #
-# LIFEBOAT_KUBERNETES    the minor version that the module `kubernetes` stands for: 1.32 or 1.34 from conda-forge, or one that is
-#                        compiled, which takes twenty minutes of a processor. Default: 1.34, or 1.35 without micromamba
+# LIFEBOAT_KUBERNETES    the version that the module `kubernetes` stands for: 1.32 or 1.34.3 from conda-forge, or one that is
+#                        compiled, which takes twenty minutes of a processor. Default: 1.34.3, or 1.34 without micromamba
 set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd)
 tools=$root/e2e/testbed/tools
 out=${LIFEBOAT_TESTBED:-$root/target/testbed}
 mkdir -p "$out/store" "$out/bin"
 # The newest patch releases that conda-forge has of these versions.
-declare -A ready_made=([kubernetes-1.32]=1.32.3 [kubernetes-1.34]=1.34.3)
-if command -v micromamba > /dev/null; then kubernetes=1.34; else kubernetes=1.35; fi
+declare -A ready_made=([kubernetes-1.32]=1.32.3 [kubernetes-1.34.3]=1.34.3)
+if command -v micromamba > /dev/null; then kubernetes=1.34.3; else kubernetes=1.34; fi
 kubernetes=kubernetes-${LIFEBOAT_KUBERNETES:-$kubernetes}
 
 # kube_stamp MODULE: the linker flags that give Kubernetes its version.
@@ -77,7 +77,7 @@ build_one() {
   if [ -n "${ready_made[$module]:-}" ]; then
     dest=$out/store/kubernetes-${ready_made[$module]}
     store fetch "$module" "$dest" ||
-      { echo "$module comes from conda-forge, which needs micromamba; LIFEBOAT_KUBERNETES=1.35 compiles Kubernetes instead" >&2; exit 1; }
+      { echo "$module comes from conda-forge, which needs micromamba; LIFEBOAT_KUBERNETES=1.34 compiles Kubernetes instead" >&2; exit 1; }
   else
     dest=$out/store/$module-$(cat "$dir/go.mod" "$dir/go.sum" "$0" | sha256sum | cut -c1-16)
     if [ "$module" != helm ] || ! store fetch helm "$dest"; then store compile "$module" "$dest"; fi
@@ -86,7 +86,7 @@ build_one() {
   local f target
   case $module in etcd-*) mkdir -p "$out/bin/${module#etcd-}"; target=$out/bin/${module#etcd-} ;; *) target=$out/bin ;; esac
   for f in "$dest"/*; do ln -sfn "$f" "$target/$(basename "$f")"; done
-  # The line that kubeadm 1.35 ships is the default for people who look into bin/.
+  # The line that kubeadm 1.34 ships is the default for people who look into bin/.
   if [ "$module" = etcd-3.6 ]; then for f in "$dest"/*; do ln -sfn "$f" "$out/bin/$(basename "$f")"; done; fi
 }
 
