@@ -249,7 +249,7 @@ fn rank(status: &EtcdBackupStatus) -> (Option<Timestamp>, Option<&str>) {
 }
 
 fn location_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
-    let table: [(&'static str, &'static str, LocationValue); 8] = [
+    let table: [(&'static str, &'static str, LocationValue); 9] = [
         (
             "location_available",
             "Whether the location answered its last probe (1) or not (0); absent while unknown",
@@ -259,6 +259,11 @@ fn location_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
             "location_writable",
             "Whether the location accepts archives of this cluster (1) or not (0); absent while unknown",
             |status| truth(&status.conditions, ConditionType::Writable),
+        ),
+        (
+            "location_held_after_restore",
+            "Whether settings that a restore reverted are held in the location (1) or not (0)",
+            |status| Some(truth(&status.conditions, ConditionType::HeldAfterRestore).unwrap_or(0.0)),
         ),
         (
             "location_last_probe_timestamp_seconds",
@@ -483,6 +488,7 @@ mod tests {
             r#"lifeboat_unusable_archives{schedule="nightly",reason="ArchiveMissing"} 1.0"#,
             r#"lifeboat_pinned_backups{schedule="nightly"} 1.0"#,
             r#"lifeboat_location_available{location="bucket"} 0.0"#,
+            r#"lifeboat_location_held_after_restore{location="bucket"} 0.0"#,
             r#"lifeboat_location_backups{location="bucket"} 3.0"#,
             r#"lifeboat_location_stored_bytes{location="bucket"} 42.0"#,
             r#"lifeboat_location_full_catalog_timestamp_seconds{location="bucket"} 120.0"#,

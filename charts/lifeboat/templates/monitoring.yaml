@@ -106,6 +106,14 @@ spec:
             runbook_url: {{ $runbook }}#lifeboatlocationnotwritable
             summary: Location {{ "{{ $labels.location }}" }} answers, but takes no archives of this cluster.
             description: See `kubectl -n {{ $namespace }} describe etcdbl {{ "{{ $labels.location }}" }}`.
+        - alert: LifeboatHeldAfterRestore
+          expr: max by (cluster, location) (lifeboat_location_held_after_restore{namespace="{{ $namespace }}"}) == 1
+          for: 1h
+          labels: {severity: warning, namespace: {{ $namespace }}}
+          annotations:
+            runbook_url: {{ $runbook }}#lifeboatheldafterrestore
+            summary: A restore reverted retention or encryption in location {{ "{{ $labels.location }}" }}.
+            description: Lifeboat does not follow the restored settings until you decide. Run `kubectl lifeboat status`.
         - alert: LifeboatArchivesLost
           expr: sum by (cluster, reason) (max by (cluster, schedule, reason) (lifeboat_unusable_archives{namespace="{{ $namespace }}"})) > 0
           labels: {severity: critical, namespace: {{ $namespace }}}

@@ -64,6 +64,14 @@ tests:
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname="LifeboatRehearsalFails", alertstate="firing"})', eval_time: 30m, exp_samples: [{value: 1}]}
       - {expr: 'count(ALERTS{alertname="LifeboatRehearsalFails"})', eval_time: 50m, exp_samples: []}
+  - name: a hold after a restore lasts longer than an hour
+    interval: 1m
+    input_series:
+      - {series: 'lifeboat_location_held_after_restore{namespace="lifeboat", location="offsite"}', values: "1x70 0x20"}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="LifeboatHeldAfterRestore", alertstate="firing"})', eval_time: 30m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname="LifeboatHeldAfterRestore", alertstate="firing"})', eval_time: 65m, exp_samples: [{value: 1}]}
+      - {expr: 'count(ALERTS{alertname="LifeboatHeldAfterRestore"})', eval_time: 80m, exp_samples: []}
   - name: a client certificate ends within the week
     interval: 1m
     input_series:
