@@ -135,16 +135,19 @@ rebuild_one_node() {
   kubectl config set-cluster kubernetes --server "https://$(address_of $new):6443" > /dev/null
 }
 
+# shellcheck disable=SC2317 # called by eventually
+has_logs() { [ "$(kubectl --namespace kube-system logs "balancer-$new")" = balancing ]; }
+# shellcheck disable=SC2317 # called by eventually and refused
+network_pod() { kubectl --namespace network run probe --image none --labels app=plugin --dry-run=server; }
+
 the_cluster_works() {
   [ "$(d get secret payment --output 'jsonpath={.data.key}' | base64 --decode)" = hush ] || fail "the Secret cannot be read"
-  has_logs() { [ "$(kubectl --namespace kube-system logs balancer-$new)" = balancing ]; }
   PAUSE=1 eventually 120 "kubectl logs to show the mounted file" has_logs
   kubectl auth can-i get nodes --subresource proxy --as kube-apiserver-kubelet-client --quiet 2> /dev/null ||
     fail "a kubelet client certificate without a group has no access"
   [ "$(kubectl get node $new --output 'jsonpath={.status.capacity.pods}')" = 77 ] || fail "the kubelet has another configuration"
   within $new grep -qF -- "--advertise-address=$vip" /etc/kubernetes/manifests/kube-apiserver.yaml || fail "the virtual address was replaced"
   PAUSE=1 eventually 60 "the API at the virtual address" kubectl --server "https://$vip:6443" --tls-server-name kubernetes get --raw /readyz
-  network_pod() { kubectl --namespace network run probe --image none --labels app=plugin --dry-run=server; }
   refused policy.example.org network_pod
   at $new "$way_out" > /dev/null
   PAUSE=1 eventually 60 "the printed command to let the network plugin's pods pass" network_pod

@@ -38,3 +38,4 @@ row "nothing; workloads, a watcher and a GitOps loop go on" "-" AllNew
 plain=$(cat "$cluster/outage" 2> /dev/null || echo 40)
 awk -v is="$(outage_of "$silences")" -v plain="$plain" 'BEGIN {exit is > 1.5 * plain + 5}' ||
   fail "the API was away for $(outage_of "$silences") s; the same pods take $plain s without a restore"
+PAUSE=1 eventually 300 "the checks after the restore to pass" is_true "$name" ClusterHealthy
