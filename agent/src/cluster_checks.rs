@@ -1,5 +1,5 @@
-//! Checks the cluster from a control-plane node, with that node's admin kubeconfig (docs/adr/068). Only reads the
-//! cluster; writes and deletes one test object in a location that is given as a file.
+//! Checks the cluster from a control-plane node, with that node's admin kubeconfig (docs/adr/068). Writes and deletes
+//! one test object in a location that is given as a file. The only change to the cluster is [`KubeletAccessRepair`].
 
 use std::io::{self, Write};
 use std::net::SocketAddr;
@@ -14,8 +14,10 @@ use lifeboat_crds::cluster_check::ClusterCheck;
 use lifeboat_crds::location::AccessMode;
 use lifeboat_decisions::cluster_checks::observed::{ObservedCluster, ObservedLocation, Unobserved};
 use lifeboat_decisions::cluster_checks::{CheckTimes, checks_text, evaluate_cluster};
+use lifeboat_master::host::api_server::LocalApiServer;
 use lifeboat_master::host::discovery::EtcdDiscovery;
 use lifeboat_master::host::files::HostRoot;
+use lifeboat_master::kubeadm::kubelet_binding::{BINDING, depends_on_binding, read_kubelet_client};
 use lifeboat_master::kubeadm::master::kubeconfig_path;
 use lifeboat_process::connection::read_config;
 use lifeboat_recovery::cluster_probe::{ClusterProbe, client_at};
@@ -23,10 +25,12 @@ use lifeboat_recovery::failure::with_causes;
 use lifeboat_restore::cluster::safety::find_refusal_of_location;
 use lifeboat_restore::cluster::sealing::check_store_can_coordinate;
 use lifeboat_restore::host_restores::restore_host::RestoreHost;
+use lifeboat_restore::kubelet_access::restore_kubelet_access;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
+const REPAIR_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How a node reaches its cluster.
 #[derive(Clone, Debug)]
@@ -35,12 +39,15 @@ pub struct NodeAccess {
     pub kubeconfig: PathBuf,
     /// The node's own API server. The kubeconfig's endpoint may be a load balancer that leads nowhere yet.
     pub api_server: Option<SocketAddr>,
+    root: HostRoot,
+    discovery: EtcdDiscovery,
 }
 
 impl NodeAccess {
     pub fn new(node: &str, root: &HostRoot, discovery: &EtcdDiscovery) -> Self {
         let api_server = discovery.api_server_port.map(|_| discovery.api_server_socket());
-        Self { node: node.to_owned(), kubeconfig: root.resolve(&kubeconfig_path("admin")), api_server }
+        let kubeconfig = root.resolve(&kubeconfig_path("admin"));
+        Self { node: node.to_owned(), kubeconfig, api_server, root: root.clone(), discovery: discovery.clone() }
     }
 
     pub fn of(host: &RestoreHost) -> Self {
@@ -70,6 +77,29 @@ fn unusable(kubeconfig: &Path) -> Unobserved {
     ))
 }
 
+/// Gives the API server its access to kubelets back, once after a restore. It precedes the checks, because kubelets
+/// cache a refusal.
+#[derive(Clone, Copy, Default)]
+pub struct KubeletAccessRepair {
+    is_due: bool,
+}
+
+impl KubeletAccessRepair {
+    /// Only for the certificate that kubeadm issues together with the binding.
+    pub fn after_restore(access: &NodeAccess) -> Self {
+        let client = LocalApiServer::find(&access.root, &access.discovery).as_ref().and_then(read_kubelet_client);
+        Self { is_due: client.as_ref().is_some_and(depends_on_binding) }
+    }
+
+    /// Returns whether it created the binding. After a failure the next call tries again, and the checks name the fix.
+    pub async fn attempt(&mut self, probe: &Result<ClusterProbe, Unobserved>) -> bool {
+        let (true, Ok(probe)) = (self.is_due, probe) else { return false };
+        let result = tokio::time::timeout(REPAIR_TIMEOUT, restore_kubelet_access(&probe.client)).await;
+        self.is_due = !matches!(result, Ok(Ok(_)));
+        matches!(result, Ok(Ok(true)))
+    }
+}
+
 /// The checks at the end of a command.
 pub struct CommandChecks {
     pub access: NodeAccess,
@@ -79,6 +109,7 @@ pub struct CommandChecks {
     pub timeout: Duration,
     /// The location that the command was given, as this node found it.
     pub location: Option<ObservedLocation>,
+    pub repair: KubeletAccessRepair,
 }
 
 impl CommandChecks {
@@ -93,7 +124,12 @@ impl CommandChecks {
         let probe = self.access.probe(None).await;
         let mut observed = ObservedCluster::unobserved(&Unobserved::Unavailable("interrupted".to_owned()));
         let mut has_waited = false;
-        while let Some(latest) = cancel.run_until_cancelled(Box::pin(self.observe(&probe))).await {
+        let mut repair = self.repair;
+        loop {
+            if cancel.run_until_cancelled(Box::pin(repair.attempt(&probe))).await == Some(true) {
+                writeln!(out, "\nCreated the ClusterRoleBinding {BINDING}, which the backup lacked.")?;
+            }
+            let Some(latest) = cancel.run_until_cancelled(Box::pin(self.observe(&probe))).await else { break };
             observed = latest;
             if Instant::now() >= deadline || !should_wait(&observed, &self.evaluate(&observed, true)) {
                 break;
@@ -142,8 +178,8 @@ pub async fn probe_location(
         Ok(file) => file,
         Err(error) => return Some(observed("of --location".to_owned(), Some(error.to_string()))),
     };
-    let spec = file.location().spec;
-    if spec.access_mode == AccessMode::ReadOnly {
+    let object = file.location();
+    if object.spec.access_mode == AccessMode::ReadOnly {
         return None;
     }
     let find_problem = async {
@@ -153,7 +189,7 @@ pub async fn probe_location(
         };
         let store = archives.store.as_ref();
         let refusal = match state_dir {
-            Some(state_dir) => find_refusal_of_location(state_dir, (&spec, store), &archives.cluster).await,
+            Some(state_dir) => find_refusal_of_location(state_dir, (&object, store), &archives.cluster).await,
             None => None,
         };
         match refusal {

@@ -8,10 +8,11 @@ use lifeboat_crds::NodeName;
 use lifeboat_crds::cluster_check::{ClusterCheck, ClusterCheckName, ClusterCheckResult};
 use lifeboat_decisions::cluster_checks::observed::ObservedCluster;
 use lifeboat_master::host::files::{HostOptions, read_host};
+use lifeboat_master::kubeadm::master::kubeconfig_path;
 use lifeboat_rebuild::{RebuildArguments, RebuildError, run_rebuild};
 use tokio_util::sync::CancellationToken;
 
-use crate::cluster_checks::{CommandChecks, NodeAccess, probe_location};
+use crate::cluster_checks::{CommandChecks, KubeletAccessRepair, NodeAccess, probe_location};
 
 /// The node becomes Ready when the image of the network plugin has been pulled and its pod runs.
 const TIMEOUT: Duration = Duration::from_secs(180);
@@ -28,12 +29,19 @@ pub async fn rebuild_and_check(
     let started = Timestamp::now();
     let Some(node) = run_rebuild(arguments, out, cancel).await? else { return Ok(()) };
     let host = HostOptions::default();
-    let access = NodeAccess::new(&node, &host.root, &read_host(&host).discovery);
+    let mut access = NodeAccess::new(&node, &host.root, &read_host(&host).discovery);
+    // admin.conf depends on a binding that the cluster may lack.
+    let super_admin = kubeconfig_path("super-admin");
+    if super_admin.exists() {
+        access.kubeconfig = super_admin;
+    }
     let location = match arguments.backup_target() {
         Some((location, state_dir)) => probe_location(&NodeName(node.clone()), Some(state_dir), location, cancel).await,
         None => None,
     };
-    let checks = CommandChecks { access, restored: Some(started), timeout: TIMEOUT, location };
+    // The rebuild has created the binding itself.
+    let repair = KubeletAccessRepair::default();
+    let checks = CommandChecks { access, restored: Some(started), timeout: TIMEOUT, location, repair };
     let should_wait = |observed: &ObservedCluster, checks: &[ClusterCheck]| {
         !works(observed, &node) || decisive(checks, ClusterCheckResult::Pending).is_some()
     };

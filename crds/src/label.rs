@@ -31,6 +31,9 @@ pub const TAKE_OVER: &str = "etcd.lifeboat.dev/take-over";
 /// Annotation on a location: accepts settings that a restore reverted; the value must be the ID of the hold, or several
 /// separated by commas.
 pub const ACCEPT_RESTORED: &str = "etcd.lifeboat.dev/accept-restored";
+/// Annotation on a schedule or a location: the generation that `restore reapply` wrote. Its settings come from older
+/// data, so they are held like restored ones if they are weaker.
+pub const REAPPLIED_GENERATION: &str = "etcd.lifeboat.dev/reapplied-generation";
 /// Annotation on a restore: restore a backup of another cluster; the value must be the UID of that cluster's
 /// kube-system.
 pub const ALLOW_OTHER_CLUSTER: &str = "etcd.lifeboat.dev/allow-other-cluster";

@@ -338,6 +338,10 @@ pub struct SafetyBackupReference {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub location: Option<String>,
+    /// UID of the cluster that it belongs to, if the restore replaced that cluster with another one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    pub replaced_cluster: Option<String>,
     /// The node that took it. `lifeboat restore undo` runs there.
     pub node_name: NodeName,
 }

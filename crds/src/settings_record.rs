@@ -105,6 +105,11 @@ pub struct SettingsReport {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub holds: Vec<RestoreHold>,
+    /// Why the current settings could not be written to settings.json. Until they are, a restore can revert them without
+    /// a hold.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 4096))]
+    pub error: Option<String>,
 }
 
 /// A setting that a restore reverted, and that Lifeboat does not follow.

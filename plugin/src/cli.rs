@@ -193,6 +193,9 @@ pub struct UndoRestoreArguments {
     /// Secret in Lifeboat's namespace with that identity, and the key in it.
     #[arg(long, value_name = "SECRET/KEY", value_parser = parse_secret_key)]
     pub identity_secret: Option<SecretKey>,
+    /// Undo even if the encryption configuration cannot read the safety backup's Secrets or other objects.
+    #[arg(long)]
+    pub allow_unreadable_data: bool,
 }
 
 /// Which backup is opened, and how.

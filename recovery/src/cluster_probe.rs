@@ -159,6 +159,13 @@ impl ClusterProbe {
         for request in requests {
             answers.push(request.await.map_err(|error| Unobserved::Unavailable(error.to_string()))??);
         }
+        // Another kubelet's answer must not hide that this node's cannot be reached.
+        let is_own_unreachable = |(name, answer): &(String, KubeletAnswer)| {
+            self.node.as_ref() == Some(name) && matches!(answer, KubeletAnswer::Unreachable(_))
+        };
+        if answers.iter().any(is_own_unreachable) {
+            answers.retain(|(_, answer)| *answer != KubeletAnswer::Healthy);
+        }
         answers.sort_by(|(one, _), (other, _)| one.cmp(other));
         Ok(answers)
     }

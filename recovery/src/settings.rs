@@ -1,12 +1,13 @@
 //! Re-applies Lifeboat's settings from before a restore, with the permissions of whoever runs the command.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::api::{ApiResource, DeleteParams, DynamicObject, ListParams, Patch, PatchParams, PostParams, Preconditions};
 use kube::{Api, Client, ResourceExt};
 use lifeboat_crds::settings::{ReplacedSettings, SettingsKind, SettingsObject};
-use lifeboat_crds::{EtcdBackupLocation, EtcdBackupSchedule, GROUP};
+use lifeboat_crds::{EtcdBackupLocation, EtcdBackupSchedule, GROUP, label};
 use lifeboat_decisions::restore::settings::compare_object;
 use lifeboat_decisions::screen::ScreenText;
 use serde_json::{Value, json};
@@ -73,16 +74,19 @@ impl Reapplication<'_> {
             object.labels_mut().clone_from(labels);
             // Lifeboat's own annotations ask for one-time actions, which must not be repeated.
             object.annotations_mut().extend(annotations.clone().into_iter().filter(|(key, _)| !key.starts_with(GROUP)));
+            object.annotations_mut().extend(reapplied_annotation(*kind, 1));
             request("create", (*kind, namespace), api.create(&PostParams { dry_run, field_manager }, &object)).await?;
             self.changes.push(format!("created {}", wanted.title()));
             return Ok(());
         };
+        let marked = reapplied_annotation(*kind, existing.metadata.generation.unwrap_or(0) + 1);
         let existing = SettingsObject { content: existing.data[field].clone(), ..wanted.clone() };
         let differences = compare_object(wanted, &existing);
         if differences.is_empty() {
             return Ok(());
         }
-        let patch = Patch::Merge(json!({field: merge_patch(&existing.content, content)}));
+        let patch = json!({"metadata": {"annotations": marked}, field: merge_patch(&existing.content, content)});
+        let patch = Patch::Merge(patch);
         let parameters = PatchParams { dry_run, field_manager, ..PatchParams::default() };
         request("patch", (*kind, namespace), api.patch(name, &parameters, &patch)).await?;
         self.changes.extend(differences.into_iter().map(|change| {
@@ -117,6 +121,16 @@ impl Reapplication<'_> {
 
     fn api(&self, kind: SettingsKind, namespace: &str) -> Api<DynamicObject> {
         Api::namespaced_with(self.client.clone(), namespace, &resource_of(kind))
+    }
+}
+
+/// The replaced data may itself hold settings that an earlier restore had reverted, and that nobody accepted.
+fn reapplied_annotation(kind: SettingsKind, generation: i64) -> BTreeMap<String, String> {
+    match kind {
+        SettingsKind::Secret | SettingsKind::ConfigMap => BTreeMap::new(),
+        SettingsKind::EtcdBackupLocation | SettingsKind::EtcdBackupSchedule => {
+            [(label::REAPPLIED_GENERATION.to_owned(), generation.to_string())].into()
+        }
     }
 }
 

@@ -143,6 +143,11 @@ impl ArchiveLocationArguments {
         format!("--location {}{}", shell_path(&file), more.collect::<String>())
     }
 
+    /// Selects this cluster's archives, unless `--cluster` was given.
+    pub fn default_to_cluster(&mut self, uid: &str) {
+        self.cluster.get_or_insert_with(|| uid.to_owned());
+    }
+
     /// Whether `--trust-keys` was given.
     pub const fn names_trusted_keys(&self) -> bool {
         !self.trust.trust_keys.is_empty()

@@ -3,6 +3,7 @@
 
 pub mod files;
 pub mod keys;
+pub mod kubelet_binding;
 pub mod master;
 pub mod mounts;
 pub mod stored;

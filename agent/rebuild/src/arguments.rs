@@ -50,6 +50,9 @@ pub struct RebuildArguments {
     /// The API servers' encryption configuration, instead of the backup's.
     #[arg(long, value_name = "FILE")]
     pub(crate) encryption_provider_config: Option<PathBuf>,
+    /// Rebuild even if the encryption configuration cannot read the backup's Secrets or other objects.
+    #[arg(long)]
+    pub(crate) allow_unreadable_data: bool,
     /// For kubeadm: an InitConfiguration with this machine's nodeRegistration (CRI socket, flags of the kubelet). A
     /// ClusterConfiguration or KubeletConfiguration in it is used instead of the backup's. A node-ip or provider-id in
     /// it must be this machine's.

@@ -5,15 +5,16 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{ConfigMap, Node, Pod};
-use k8s_openapi::api::rbac::v1::ClusterRoleBinding;
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams};
 use kube::{Api, Client};
 use lifeboat_archives::archives::print_remark;
 use lifeboat_decisions::screen::printable;
 use lifeboat_master::data_volume::layout::PRIVATE;
 use lifeboat_master::host::crashsafe;
+use lifeboat_master::kubeadm::kubelet_binding::{BINDING, ROLE, USER};
 use lifeboat_master::kubeadm::master::kubeconfig_path;
 use lifeboat_process::api_error::describe_api_error;
+use lifeboat_restore::kubelet_access::create_kubelet_binding;
 use serde_json::json;
 
 use crate::endpoint::{is_local, server_of};
@@ -23,9 +24,6 @@ use crate::kubeconfig::with_server;
 use crate::plan::RebuildPlan;
 use crate::waiting::wait_for;
 
-const KUBELET_CLIENT_BINDING: &str = "kubeadm:apiserver-kubelet-client";
-const KUBELET_CLIENT_USER: &str = "kube-apiserver-kubelet-client";
-const KUBELET_API_ROLE: &str = "system:kubelet-api-admin";
 /// A webhook may take 30 s to time out.
 const BINDING_TIMEOUT: Duration = Duration::from_secs(40);
 
@@ -76,34 +74,13 @@ pub async fn publish_endpoint(client: &Client, endpoint: &str) -> Result<(), Reb
     Ok(())
 }
 
-/// Newer patch releases of kubeadm issue the API server's kubelet client certificate without a group, and grant it
-/// access by this binding. A cluster that was set up or last upgraded by an older one lacks it.
-///
 /// A failure does not stop the rebuild: a webhook may reject the request until the workers are back.
 pub async fn allow_kubelet_access(client: &Client) {
-    let creating = async {
-        let bindings: Api<ClusterRoleBinding> = Api::all(client.clone());
-        if bindings.get_opt(KUBELET_CLIENT_BINDING).await?.is_some() {
-            return Ok(());
-        }
-        let group = "rbac.authorization.k8s.io";
-        let binding = serde_json::from_value(json!({
-            "metadata": {"name": KUBELET_CLIENT_BINDING},
-            "roleRef": {"apiGroup": group, "kind": "ClusterRole", "name": KUBELET_API_ROLE},
-            "subjects": [{"apiGroup": group, "kind": "User", "name": KUBELET_CLIENT_USER}],
-        }));
-        match bindings.create(&PostParams::default(), &binding.map_err(RebuildError::failed)?).await {
-            // Another node that joins at the same time was faster.
-            Err(kube::Error::Api(status)) if status.code == 409 => Ok(()),
-            created => created.map(drop).map_err(RebuildError::from),
-        }
-    };
-    let created = tokio::time::timeout(BINDING_TIMEOUT, creating).await;
-    if let Err(error) = created.unwrap_or_else(|_| Err(RebuildError::failed("timed out"))) {
+    let created = tokio::time::timeout(BINDING_TIMEOUT, create_kubelet_binding(client)).await;
+    if let Err(error) = created.map_or_else(|_| Err(RebuildError::failed("timed out")), |done| Ok(done?)) {
         print_remark(&printable(&format!(
-            "the ClusterRoleBinding {KUBELET_CLIENT_BINDING} could not be created: {error}. Without it, `kubectl logs` \
-             may be forbidden. Run: kubectl create clusterrolebinding {KUBELET_CLIENT_BINDING} --clusterrole \
-             {KUBELET_API_ROLE} --user {KUBELET_CLIENT_USER}"
+            "the ClusterRoleBinding {BINDING} could not be created: {error}. Without it, `kubectl logs` may be \
+             forbidden. Run: kubectl create clusterrolebinding {BINDING} --clusterrole {ROLE} --user {USER}"
         )));
     }
 }

@@ -23,7 +23,8 @@ pub fn read_report(output: &str, kubelet_fails_on_swap: bool, ignored: &[String]
             )),
             (None, Some(("Swap", _))) if kubelet_fails_on_swap && !ignores_swap => report.blockers.push(
                 "swap is active on this machine, and the kubelet is configured not to start with it (failSwapOn). \
-                 Run `swapoff -a`, and remove the swap entry from /etc/fstab"
+                 Run `swapoff -a`, and remove the swap entry from /etc/fstab. If another file of the kubelet allows \
+                 swap, add --ignore-preflight-errors Swap"
                     .to_owned(),
             ),
             (None, Some((check, _))) if HANDLED.iter().any(|handled| check.starts_with(handled)) => {}

@@ -157,7 +157,7 @@ impl RebuildSurvey<'_> {
         if let Some(trusted) = cluster.config_map_entry(ROOT_CA, "ca.crt") {
             warnings.extend(self.saved.check_cluster_ca(&trusted)?);
         }
-        warnings.extend(cluster.check_readable(&at_rest)?);
+        warnings.extend(cluster.check_readable(&at_rest, self.arguments.allow_unreadable_data)?);
         warnings.extend(self.archive.iter().flat_map(|archive| archive.warnings.clone()));
         warnings
             .extend(kept.iter().map(|path| format!("this machine keeps its own {}, not the backup's", path.display())));

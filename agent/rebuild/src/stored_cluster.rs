@@ -127,7 +127,7 @@ impl StoredCluster {
 
     /// Refuses keys that cannot read the newest Secret; gives warnings for the rest. What a rotation left behind was
     /// unreadable in the old cluster too, and must not keep it from coming back.
-    pub fn check_readable(&self, keys: &AtRestKeys) -> Result<Vec<String>, RebuildError> {
+    pub fn check_readable(&self, keys: &AtRestKeys, allows_unreadable: bool) -> Result<Vec<String>, RebuildError> {
         let mut warnings = Vec::new();
         for group in self.samples.check(keys) {
             let warning = match group.problem() {
@@ -139,8 +139,9 @@ impl StoredCluster {
                 }
                 None => continue,
             };
-            if group.is_current && group.is_unreadable() {
-                let advice = "Give the old masters' file with --encryption-provider-config";
+            if group.is_current && group.is_unreadable() && !allows_unreadable {
+                let advice = "Give the old masters' file with --encryption-provider-config. To continue without these \
+                              objects, add --allow-unreadable-data";
                 return Err(RebuildError::Refused(format!("{warning}. {advice}")));
             }
             if !warnings.contains(&warning) {

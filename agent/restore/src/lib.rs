@@ -12,6 +12,7 @@ pub mod file;
 pub mod guard;
 pub mod host_control;
 pub mod host_restores;
+pub mod kubelet_access;
 pub mod member;
 pub mod objects;
 pub mod peer_url;

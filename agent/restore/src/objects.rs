@@ -18,6 +18,8 @@ pub mod unreachable;
 use std::path::Path;
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
+use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 use lifeboat_archives::archives::ArchiveError;
 use lifeboat_archives::archives::file::{LocationFile, PortableFile, StoreKeyArguments, portable_files};
@@ -63,7 +65,12 @@ pub struct RestoreAgent {
     /// Whose turn it is to start an executor: the order's author and the follower beside it mean the same one.
     pub turn: Arc<Mutex<()>>,
     pub out_of_reach: UnreachableLocations,
+    pub last_restore: LastRestoreLookup,
 }
+
+/// Finds out when the cluster was last restored, by Lifeboat or by any other tool.
+pub type LastRestoreLookup =
+    Arc<dyn Fn() -> BoxFuture<'static, Result<Option<Timestamp>, LocationError>> + Send + Sync>;
 
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreTaskError {

@@ -20,7 +20,7 @@ pub async fn fetch_replaced_settings(
         return Err(format!("the request does not show that you can read the Secret {INSTALLATION_SECRET}"));
     }
     let node = LocalMaster::discover(host).await.map_err(|error| error.to_string())?;
-    let read = tokio::task::spawn_blocking(move || read_replaced_settings(&node, Some(&restore_id))).await;
+    let read = tokio::task::spawn_blocking(move || read_replaced_settings(&node, &restore_id)).await;
     let mut settings = read.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
     settings.objects.retain(|object| Some(&object.namespace) == secret.metadata.namespace.as_ref());
     Ok(settings)

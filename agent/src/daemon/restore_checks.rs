@@ -8,11 +8,12 @@ use kube::Client;
 use lifeboat_crds::cluster_check::{ClusterCheckReport, ClusterCheckResult};
 use lifeboat_crds::member::LastRestore;
 use lifeboat_decisions::cluster_checks::{CHECKED_FOR, CheckTimes, STARTUP_TIME, evaluate_cluster, worst_result};
+use lifeboat_master::kubeadm::kubelet_binding::BINDING;
 use lifeboat_recovery::cluster_probe::ClusterProbe;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::cluster_checks::NodeAccess;
+use crate::cluster_checks::{KubeletAccessRepair, NodeAccess};
 
 pub struct RestoreChecker {
     /// The agent's own client. It can read /readyz and the locations if the node has no admin kubeconfig.
@@ -67,8 +68,13 @@ struct RepeatedChecks {
 impl RepeatedChecks {
     /// Until all checks pass, so that the condition follows what the administrator fixes.
     async fn run(self, reports: watch::Sender<Option<ClusterCheckReport>>) {
+        let mut repair = KubeletAccessRepair::after_restore(&self.access);
         loop {
-            let probe = self.access.probe(Some(&self.namespace)).await.unwrap_or_else(|_| self.own_probe());
+            let probe = self.access.probe(Some(&self.namespace)).await;
+            if repair.attempt(&probe).await {
+                tracing::info!(binding = BINDING, "created a ClusterRoleBinding that the restored backup lacked");
+            }
+            let probe = probe.unwrap_or_else(|_| self.own_probe());
             let observed = probe.observe().await;
             let now = Timestamp::now();
             let age = now.duration_since(self.ended);

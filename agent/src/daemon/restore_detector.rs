@@ -16,6 +16,7 @@ use lifeboat_etcd::error::EtcdError;
 use lifeboat_etcd::raft_index::{fetch_current_raft_index, fetch_raft_index};
 use lifeboat_master::host::crashsafe;
 use lifeboat_master::host::files::{HostOptions, read_host};
+use lifeboat_restore::objects::LastRestoreLookup;
 use lifeboat_restore::objects::reports::RestoreHistory;
 use serde::{Deserialize, Serialize};
 
@@ -89,6 +90,15 @@ impl RestoreDetector {
         }
         let reported = last_reported_restore(&opener.fetch_members().await?);
         Ok(reported.max(journaled).max(self.detected()))
+    }
+
+    /// [`Self::last_restore`], for crates that do not know this type.
+    pub fn lookup(self: &Arc<Self>, opener: LocationOpener) -> LastRestoreLookup {
+        let detector = Arc::clone(self);
+        Arc::new(move || {
+            let (detector, opener) = (Arc::clone(&detector), opener.clone());
+            Box::pin(async move { detector.last_restore(&opener).await })
+        })
     }
 
     /// Asks etcd whether its log has started again.

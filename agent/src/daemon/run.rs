@@ -242,6 +242,7 @@ impl AgentParts {
             cluster_uid: cluster_uid.clone(),
             turn: Arc::default(),
             out_of_reach: out_of_reach.clone(),
+            last_restore: detector.lookup(opener.clone()),
             host: NodeArguments::of(host_arguments, state_dir, tools_dir.clone()),
         };
         let backup_opener = Arc::new(BackupOpener {

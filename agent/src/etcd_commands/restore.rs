@@ -428,6 +428,7 @@ fn words_of(
         ));
     }
     line(format!("The restore undoes all changes after revision {}; the old data is kept.", order.snapshot.revision));
+    line("When the control plane runs again, check the cluster with `lifeboat restore check`.".to_owned());
     if node.discovery().platform == Platform::Kublr && !node.discovery().is_supervised {
         line(
             "Kublr's own etcd pod does the restore. It uses the file but ignores the order, so it sets no new cluster \

@@ -16,7 +16,7 @@ use lifeboat_restore::host_restores::restore_host::{RestoreHost, discover_restor
 use tokio_util::sync::CancellationToken;
 
 use super::undo::undo_text;
-use crate::cluster_checks::{CommandChecks, NodeAccess, probe_location};
+use crate::cluster_checks::{CommandChecks, KubeletAccessRepair, NodeAccess, probe_location};
 use crate::daemon::member::restore_history_of;
 
 /// Flags of `restore check`.
@@ -43,6 +43,7 @@ pub async fn print_outcome(
     let rediscovered = discover_restore_host(host.given.clone()).await;
     let host = rediscovered.as_ref().unwrap_or(host);
     let mut checks = checks_after_last_restore(host);
+    checks.repair = KubeletAccessRepair::after_restore(&checks.access);
     let has_started_it = host.restore(id).read_order_alone().is_ok_and(|order| order.author == host.name);
     let state_dir = has_started_it.then_some(host.node.state_dir.as_path());
     checks.location = probe_location(&host.name, state_dir, location, cancel).await;
@@ -73,7 +74,8 @@ fn checks_after_last_restore(host: &RestoreHost) -> CommandChecks {
     let restored = last.filter(|last| last.outcome == LastRestore::RESTORED).and_then(|last| Some(last.time?.0));
     let remaining = restored.map(|ended| STARTUP_TIME - Timestamp::now().duration_since(ended));
     let timeout = remaining.and_then(|remaining| Duration::try_from(remaining.min(STARTUP_TIME)).ok());
-    CommandChecks { access: NodeAccess::of(host), restored, timeout: timeout.unwrap_or_default(), location: None }
+    let (access, timeout) = (NodeAccess::of(host), timeout.unwrap_or_default());
+    CommandChecks { access, restored, timeout, location: None, repair: KubeletAccessRepair::default() }
 }
 
 async fn run_checks(

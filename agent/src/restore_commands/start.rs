@@ -31,6 +31,7 @@ use lifeboat_restore::cluster::plan::{
 };
 use lifeboat_restore::cluster::safety::{find_refusal_of_etcd, find_refusal_of_location};
 use lifeboat_restore::cluster::sealing::{check_can_take_part, check_peer_url, check_store_can_coordinate, seal_here};
+use lifeboat_restore::contents::not_inspected;
 use lifeboat_restore::host_restores::HostRestoreError;
 use lifeboat_restore::host_restores::executor_files::read_identity;
 use lifeboat_restore::host_restores::local_status::find_open;
@@ -55,6 +56,8 @@ use crate::etcd_commands::{OutputFormat, parse_member};
 pub struct RestoreStartArguments {
     /// The backup: its backupId, or the name of its EtcdBackup.
     pub(super) backup: Option<String>,
+    #[arg(skip)]
+    pub(super) is_undo: bool,
     /// Use the newest backup in the location, not counting safety backups; name those with their ID.
     #[arg(long)]
     latest: bool,
@@ -63,7 +66,7 @@ pub struct RestoreStartArguments {
     #[arg(long, value_name = "CODE")]
     approve: Option<String>,
     #[command(flatten)]
-    place: ArchiveLocationArguments,
+    pub(super) place: ArchiveLocationArguments,
     #[command(flatten)]
     unlock: IdentityArguments,
     /// SHA-256 of a snapshot whose manifest.json is not signed by a known key, to restore it anyway.
@@ -72,10 +75,14 @@ pub struct RestoreStartArguments {
     /// Accept the backup although this master's data does not show which cluster it belongs to. Takes the UID of
     /// kube-system in the backup.
     #[arg(long, value_name = "UID")]
-    allow_other_cluster: Option<String>,
+    pub(super) allow_other_cluster: Option<String>,
     /// Restore even if the encryption configuration cannot read the backup's Secrets or other objects.
     #[arg(long)]
     allow_unreadable_data: bool,
+    /// Do not download the backup for the plan. Saves time on a slow link, but the plan then cannot tell whether the
+    /// backup's Secrets are readable.
+    #[arg(long)]
+    skip_inspection: bool,
     /// A member of the cluster, if etcd is not serving and the backup's list is outdated; once for each master.
     #[arg(long = "member", value_name = "NAME=PEERURL", value_parser = parse_member)]
     members: Vec<MemberAddress>,
@@ -142,8 +149,8 @@ impl SafetyChoice {
 }
 
 const AFTERWARDS: &str = "\nNow restart the kubelets of the workers. Persistent volumes were not restored: restore \
-                          them from their own backups.\nTo re-apply Lifeboat's settings from before the restore, run \
-                          `lifeboat restore reapply`.";
+                          them from their own backups.";
+const REAPPLY: &str = "To re-apply Lifeboat's settings from before the restore, run `lifeboat restore reapply`.";
 
 pub async fn run(
     arguments: RestoreStartArguments,
@@ -180,7 +187,12 @@ pub async fn run(
     let location = arguments.place.read_location_file()?.name();
     let request = request_of(&arguments, &found.manifest, &location, safety);
     let backup = (&shelf, &found.manifest, identity.as_ref().map(|text| text.as_slice()));
-    match inspect_wanted(&site, backup, (&request.lost, serves), cancel).await? {
+    let inspected = if arguments.skip_inspection {
+        Err(not_inspected("--skip-inspection was given"))
+    } else {
+        inspect_wanted(&site, backup, (&request.lost, serves), cancel).await?
+    };
+    match inspected {
         Ok(inspection) => survey.facts.inspection = Some(inspection),
         Err(finding) => findings.push(finding),
     }
@@ -253,6 +265,9 @@ async fn begin(
     }
     follow_restore(site, restore_id, out, cancel).await?;
     writeln!(out, "{AFTERWARDS}")?;
+    if !arguments.is_undo {
+        writeln!(out, "{REAPPLY}")?;
+    }
     print_outcome(site, restore_id, &arguments.place, out, cancel).await
 }
 
@@ -331,7 +346,7 @@ async fn find_safety_refusal(
         return Ok(refused);
     }
     let location = arguments.place.read_location_file()?.location();
-    Ok(find_refusal_of_location(&site.node.state_dir, (&location.spec, shelf.store.as_ref()), &shelf.cluster).await)
+    Ok(find_refusal_of_location(&site.node.state_dir, (&location, shelf.store.as_ref()), &shelf.cluster).await)
 }
 
 /// A master takes part in one restore at a time: an order that it would not seal must not be written, for it would keep

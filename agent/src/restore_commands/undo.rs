@@ -24,6 +24,13 @@ pub async fn run(
     let safety = find_safety_backup(&host, &id).map_err(HostRestoreError::Refused)?;
     arguments.backup = Some(safety.backup_id);
     arguments.trust = arguments.trust.or(safety.sha256);
+    arguments.is_undo = true;
+    if let Ok(order) = host.restore(&id).read_order_alone() {
+        arguments.place.default_to_cluster(&order.cluster);
+        if order.cluster != order.backup.cluster {
+            arguments.allow_other_cluster.get_or_insert(order.cluster);
+        }
+    }
     start::run(arguments, out, cancel).await
 }
 

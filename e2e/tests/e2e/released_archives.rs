@@ -81,7 +81,10 @@ async fn restore(masters: &TestMasters) -> Result<()> {
     }
     masters.create("today").await?;
     masters.stop_all().await?;
-    masters.restore(node, &["--perform", "--file", file]).await?.done()?;
+    // The location has one directory, named after the cluster that the release backed up.
+    let cluster = std::fs::read_dir(node.path(STORED).join("plain"))?.next().context("no cluster")??.file_name();
+    let cluster = cluster.to_string_lossy();
+    masters.restore(node, &["--perform", "--file", file, "--allow-other-cluster", &cluster]).await?.done()?;
     masters.start_etcd().await?;
     masters.start_api().await?;
     ensure!(masters.created().await? == ["released"]);
@@ -93,6 +96,11 @@ async fn stored_archives_are_restored(commit: &str) -> Result<()> {
     copy(&fixture(commit), &masters.nodes()[0].path(STORED)).await?;
     restore(&masters).await?;
     masters.bed.shutdown().await
+}
+
+#[tokio::test]
+async fn archives_of_release_0_1_0_are_restored() -> Result<()> {
+    stored_archives_are_restored("49af19c").await
 }
 
 #[tokio::test]

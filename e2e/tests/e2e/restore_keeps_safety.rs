@@ -203,6 +203,46 @@ async fn nodes_keep_the_store_keys_that_work() -> Result<()> {
 }
 
 #[tokio::test]
+async fn nodes_keep_a_location_that_a_restore_with_stock_etcdutl_removed() -> Result<()> {
+    let mut scenario = Scenario::start("kept").await?;
+    let directory = scenario.cluster.bed.nodes()[0].live_path("/var/lib/lifeboat/locations");
+    let keys = |location: &str| std::fs::read_to_string(directory.join(location).join("keys"));
+    scenario.save_snapshot().await?;
+    scenario.cluster.create_location("later").await?;
+    scenario.stop_lifeboat().await?;
+    scenario.start_lifeboat().await?;
+    eventually("the keys of the later location", TIMEOUT, async || keys("later").map(Some)).await?;
+    scenario.back_up("seen").await?;
+
+    scenario.restore_with_etcdutl(&["--bump-revision=1000000000", "--mark-compacted"]).await?;
+    scenario.back_up("noticed").await?;
+    scenario.cluster.create_location("after-restore").await?;
+    scenario.stop_lifeboat().await?;
+    scenario.start_lifeboat().await?;
+    eventually("the keys of a new location", TIMEOUT, async || keys("after-restore").map(Some)).await?;
+    ensure!(keys("later")?.contains(&scenario.cluster.bed.s3().secret_key));
+    scenario.cluster.shutdown().await
+}
+
+#[tokio::test]
+async fn the_plan_is_blocked_if_a_hold_would_refuse_the_safety_backup() -> Result<()> {
+    let mut scenario = Scenario::start("refused").await?;
+    let plain = scenario.back_up("plain").await?;
+    scenario.encrypt_to_new_key("lost").await?;
+    scenario.back_up("encrypted").await?;
+    scenario.save_snapshot().await?;
+    scenario.patch("etcdbl", LOCATION, json!({"encryption": null})).await?;
+    scenario.back_up("plain-again").await?;
+    scenario.restore_with_etcdutl(&["--bump-revision=1000000000", "--mark-compacted"]).await?;
+    scenario.wait_for_hold().await?;
+
+    scenario.cluster.apply(&restore("back", &json!({"backupRef": {"name": name_of(&plain)}}))).await?;
+    let planned = scenario.wait_for("etcdr", "back", |restore| restore["status"]["plan"].is_object()).await?;
+    ensure!(planned["status"]["plan"]["blockers"].to_string().contains("SafetyRefused: "), "{planned:#}");
+    scenario.cluster.shutdown().await
+}
+
+#[tokio::test]
 async fn latest_is_the_newest_backup_in_the_store_right_after_a_restore() -> Result<()> {
     let mut scenario = Scenario::start("latest").await?;
     scenario.keep_last(100).await?;

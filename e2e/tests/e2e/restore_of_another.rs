@@ -7,6 +7,7 @@ use anyhow::{Context, Result, ensure};
 use lifeboat_e2e::cluster::{ClusterSetup, TestCluster, condition, is_condition, is_terminal};
 use lifeboat_e2e::fill::connect;
 use lifeboat_e2e::manifests::backup;
+use lifeboat_e2e::plugin_user::PluginUser;
 use lifeboat_e2e::requests::{approve, planned, reason, restore};
 use lifeboat_e2e::wait::eventually;
 use serde_json::{Value, json};
@@ -38,14 +39,13 @@ async fn archive_of(cluster: &TestCluster, own: &str, other: &str) -> Result<Val
     Ok(serde_json::from_slice(&output.stdout)?)
 }
 
-#[tokio::test]
-async fn a_backup_of_another_cluster_is_restored_where_allowed_and_its_archives_are_taken_over_first() -> Result<()> {
-    let mut cluster = TestCluster::start(ClusterSetup::restorable("of-another", 1)).await?;
+/// Restores the other cluster's archive by the EtcdRestore `theirs`. Returns the UIDs of this cluster and the other one.
+async fn restore_the_other(cluster: &mut TestCluster) -> Result<(String, String)> {
     cluster.create_location("bucket").await?;
     let own = cluster.cluster_uid().await?;
     let last = if own.ends_with('0') { '1' } else { '0' };
     let other = format!("{}{last}", &own[..own.len() - 1]);
-    let taken = archive_of(&cluster, &own, &other).await?;
+    let taken = archive_of(cluster, &own, &other).await?;
     let (id, sha256) = (taken["backupId"].as_str().context("no ID")?, taken["sha256"].as_str().context("no digest")?);
     cluster.create_marker("after").await?;
 
@@ -57,10 +57,10 @@ async fn a_backup_of_another_cluster_is_restored_where_allowed_and_its_archives_
     wanted["metadata"]["annotations"] =
         json!({"etcd.lifeboat.dev/allow-other-cluster": other, "etcd.lifeboat.dev/trust": sha256});
     cluster.apply(&wanted).await?;
-    let (plan, code) = planned(&cluster, "theirs").await?;
+    let (plan, code) = planned(cluster, "theirs").await?;
     let warnings = plan["status"]["plan"]["warnings"].to_string();
     ensure!(warnings.contains("AllowedOtherCluster: ") && warnings.contains("TrustedByHand: "), "{warnings}");
-    approve(&cluster, "theirs", &code).await?;
+    approve(cluster, "theirs", &code).await?;
     cluster
         .wait_for_while_restarting("etcdr", "theirs", 4 * MINUTE, |r| reason(r, "Ready") == "Restored")
         .await
@@ -73,6 +73,30 @@ async fn a_backup_of_another_cluster_is_restored_where_allowed_and_its_archives_
         cluster.agents.get_mut(&node).unwrap().kill9().await?;
         cluster.start_agent(&node).await?;
     }
+    Ok((own, other))
+}
+
+#[tokio::test]
+async fn a_restore_of_another_cluster_is_undone() -> Result<()> {
+    let mut cluster = TestCluster::start(ClusterSetup::restorable("undo-another", 1)).await?;
+    let (own, _) = restore_the_other(&mut cluster).await?;
+    cluster.wait_for("etcdbl", "bucket", 3 * MINUTE, |l| reason(l, "Writable") == "OwnedByAnother").await?;
+    let uid = cluster.cluster_uid().await?;
+    cluster.kubectl(&["annotate", "etcdbl", "bucket", &format!("etcd.lifeboat.dev/take-over={uid}")]).await?;
+    cluster.wait_for("etcdbl", "bucket", 2 * MINUTE, |l| is_condition(l, "Writable", "True")).await?;
+
+    PluginUser::new(&cluster, cluster.bed.kubeconfig())?.lifeboat("restore undo theirs", 0, &[]).await?;
+    let (_, code) = planned(&cluster, "undo-theirs").await?;
+    approve(&cluster, "undo-theirs", &code).await?;
+    cluster.wait_for_while_restarting("etcdr", "undo-theirs", 4 * MINUTE, |r| reason(r, "Ready") == "Restored").await?;
+    ensure!(cluster.cluster_uid().await? == own && cluster.markers().await? == ["after"]);
+    cluster.shutdown().await
+}
+
+#[tokio::test]
+async fn a_backup_of_another_cluster_is_restored_where_allowed_and_its_archives_are_taken_over_first() -> Result<()> {
+    let mut cluster = TestCluster::start(ClusterSetup::restorable("of-another", 1)).await?;
+    let (_, other) = restore_the_other(&mut cluster).await?;
     cluster.apply(&backup("meanwhile", "bucket")).await?;
     let failed = cluster.wait_for("etcdb", "meanwhile", 3 * MINUTE, is_terminal).await?;
     ensure!(failed["status"]["failure"]["reason"] == "OwnedByAnother", "{failed:#}");

@@ -179,6 +179,9 @@ fn remarks(
             "the bucket keeps versions: deleted backups take space until a lifecycle rule removes old versions"
                 .to_owned()
         }),
+        status.settings.as_ref().and_then(|report| report.error.as_ref()).map(|error| {
+            format!("settings.json cannot be written, so a restore may revert recent changes without a hold: {error}")
+        }),
         if is_read_only { None } else { listing::former_schedules_note(former) },
     ];
     notes.into_iter().flatten().collect()

@@ -51,6 +51,20 @@ fn a_hold_is_shown_until_an_agent_reports_its_end() {
     assert_eq!(crate::situation::condition(&object(&bucket), "HeldAfterRestore"), None);
 }
 
+#[test]
+fn settings_that_could_not_be_recorded_are_reported_and_tried_again_soon() {
+    let mut bucket = observed(json!({}));
+    settled(&mut bucket);
+    bucket.execution_unchanged_for = Duration::from_secs(60);
+    step(&mut bucket, 300);
+    agent_says(&mut bucket, 301, Some(json!({"settings": {"digest": "", "error": "503 Slow Down"}})));
+    step(&mut bucket, 301);
+    assert_shown(&object(&bucket), ExpectedReady::Current("Accepted"), "503 Slow Down");
+    let failed = attempt(&bucket);
+    step(&mut bucket, 315);
+    assert_ne!(attempt(&bucket), failed);
+}
+
 /// Applies the decision as the operator does; the agent's part stays.
 fn step(observed: &mut ObservedLocation, second: i64) -> LocationDecision {
     let decision = decide_location(observed, at(second));
@@ -419,6 +433,9 @@ fn a_listing_of_everything_from_before_a_restore_counts_no_more() {
     step(&mut bucket, 61);
     assert_eq!(full(&bucket), None);
     bucket.execution_unchanged_for = Duration::from_secs(60);
+    step(&mut bucket, 62);
+    assert_eq!(task(&bucket), Task::Probe, "the restore may have reverted the credentials");
+    agent_says(&mut bucket, 62, Some(good()));
     step(&mut bucket, 62);
     assert_eq!(task(&bucket), Task::Catalog, "whoever looks for a backup now finds those of the bucket soon");
     agent_says(&mut bucket, 63, Some(listing("p2", json!({}))));

@@ -76,7 +76,7 @@ pub fn decide_settings(observed: &ObservedSettings<'_>, now: Timestamp) -> Setti
     if is_changed {
         after.time = now;
     }
-    let report = SettingsReport { digest: settings_digest(location, schedules), holds };
+    let report = SettingsReport { digest: settings_digest(location, schedules), holds, error: None };
     SettingsDecision { record: after, is_changed, report }
 }
 
@@ -114,8 +114,12 @@ struct Comparison<'c> {
 
 impl Comparison<'_> {
     /// Whether a restore, and not a person, may have made an object differ from its recorded version.
-    fn is_reverted(&self, recorded: &ObjectVersion, current: &ObjectVersion) -> bool {
-        if current.uid == recorded.uid {
+    fn is_reverted(&self, recorded: &ObjectVersion, object: &ObjectMeta) -> bool {
+        let current = &version_of(object);
+        let reapplied = object.annotations.as_ref().and_then(|all| all.get(label::REAPPLIED_GENERATION));
+        if reapplied == Some(&current.generation.to_string()) {
+            true
+        } else if current.uid == recorded.uid {
             // Every edit raises the generation, so this also detects a restore that nobody reported.
             current.generation <= recorded.generation || self.new_restore.is_some()
         } else {

@@ -449,7 +449,7 @@ fn workers_are_counted_until_all_write_their_leases_again() {
     world.leases = Some(vec![("w1", 1_035), ("w2", 1_035), ("w3", 1_035)]);
     assert!(world.step(1_040).is_empty());
     assert_eq!(world.status().workers.unwrap().back, 3);
-    assert_eq!(world.decide(1_040).requeue_after, None);
+    assert_eq!(world.decide(1_040).requeue_after, Some(Duration::from_secs(260)), "only the checks are awaited");
 }
 
 #[test]
@@ -537,7 +537,7 @@ fn kubelets_of_workers_are_restarted_one_after_another() {
     assert_eq!(yard.restarted, SimulatedWorkers::NODES.map(NodeName::from));
     assert!(yard.pods.is_empty(), "{:?}", yard.pods);
     assert_shown(&world.object(), ExpectedReady::Current("Restored"), "Kubelets of workers that were restarted: 3");
-    assert_eq!(world.decide(1_100).requeue_after, None);
+    assert_eq!(world.decide(1_100).requeue_after, Some(Duration::from_secs(200)), "only the checks are awaited");
     // Whatever else happens to the object.
     world.tell(1, "Restored", json!({"time": at(1_200).to_string()}));
     assert!(yard.play(&mut world, 1_200..1_300).is_empty());

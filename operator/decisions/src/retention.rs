@@ -203,7 +203,7 @@ fn judge_one(
 }
 
 /// Whether anything but age lets archives go: whoever names an age alone wants to keep what is younger.
-const fn has_rules(policy: &Retention) -> bool {
+pub(crate) const fn has_rules(policy: &Retention) -> bool {
     let Retention { keep_last, keep_hourly, keep_daily, keep_weekly, keep_monthly, keep_yearly, .. } = policy;
     *keep_last > 0 || *keep_hourly > 0 || *keep_daily > 0 || *keep_weekly > 0 || *keep_monthly > 0 || *keep_yearly > 0
 }

@@ -27,14 +27,21 @@ pub fn outcome_text(restore: &EtcdRestore) -> String {
         screen.paragraph(&format!("It was undone: {}.", undone.message));
         return screen.into_text();
     }
-    if let Some(SafetyBackupReference { backup_id, location, node_name }) = &status.safety_backup {
+    if let Some(SafetyBackupReference { backup_id, location, node_name, replaced_cluster: _ }) = &status.safety_backup {
         let id = status.restore_id.as_deref().unwrap_or("--latest");
         let file = location.as_ref().map(|name| format!("/var/lib/lifeboat/locations/{name}/location.yaml"));
         screen.gap();
         screen.paragraph(&format!("To undo this restore, from safety backup {backup_id}:"));
         screen.verbatim(&format!("kubectl lifeboat restore undo {name}"));
+        let decryption = restore.spec.cluster.as_ref().and_then(|request| request.decryption.as_ref());
+        if let Some(secret) = decryption.and_then(|decryption| decryption.identity_secret_ref.as_ref()) {
+            let name = &secret.name;
+            screen.paragraph(&format!("If the Secret {name} was newer than the backup, first create it again."));
+        }
+        let identity = if decryption.is_some() { " --identity KEYFILE" } else { "" };
+        let file = file.as_deref().unwrap_or("FILE");
         screen.paragraph(&format!("Without the API, as root on {node_name}:"));
-        screen.verbatim(&format!("lifeboat restore undo {id} --location {}", file.as_deref().unwrap_or("FILE")));
+        screen.verbatim(&format!("lifeboat restore undo {id} --location {file}{identity}"));
     }
     let Some(health) = condition(restore, ConditionType::ClusterHealthy) else { return screen.into_text() };
     screen.gap();

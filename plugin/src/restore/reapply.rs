@@ -21,6 +21,10 @@ pub async fn run_reapply(
     dry_run: bool,
 ) -> Result<CommandAnswer, CommandFailure> {
     let restore: EtcdRestore = cluster.get_as(name).await?;
+    if super::is_true(&restore, ConditionType::Undone) {
+        let message = format!("restore {name} was undone, which also brought the earlier settings back");
+        return Err(CommandFailure::NotDone(message));
+    }
     let is_restored = restore.spec.cluster.is_some() && super::is_true(&restore, ConditionType::Complete);
     let Some(restore_id) = restore.status.and_then(|status| status.restore_id).filter(|_| is_restored) else {
         let message = format!("restore {name} has not restored a backup, so it has not reverted any settings");

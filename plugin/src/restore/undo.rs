@@ -4,8 +4,8 @@ use std::io::IsTerminal;
 
 use lifeboat_crds::condition::find;
 use lifeboat_crds::reference::KeySelector;
-use lifeboat_crds::restore::{ClusterRestore, Decryption, RestoreSource, SafetyBackup};
-use lifeboat_crds::{API_VERSION, ConditionType, EtcdRestore, NodeName, ObjectName};
+use lifeboat_crds::restore::{ArchiveReference, ClusterRestore, Decryption, RestoreSource, SafetyBackup};
+use lifeboat_crds::{API_VERSION, ConditionType, EtcdRestore, NodeName, ObjectName, label};
 use lifeboat_decisions::restore::has_ended;
 use lifeboat_decisions::restore::undo::safety_backup_name;
 use serde_json::json;
@@ -26,13 +26,20 @@ pub async fn run_undo(
     arguments: &UndoRestoreArguments,
     width: usize,
 ) -> Result<CommandAnswer, CommandFailure> {
-    let request = undo_request(&cluster.get_as(&arguments.restore).await?, arguments)?;
+    let restore: EtcdRestore = cluster.get_as(&arguments.restore).await?;
+    let request = undo_request(&restore, arguments)?;
     let existing = cluster.read::<EtcdRestore>("").await?.items;
     let (name, exists) = undo_name(&arguments.restore, &request, &existing);
     if !exists {
-        let object = json!({"apiVersion": API_VERSION, "kind": "EtcdRestore",
+        let mut object = json!({"apiVersion": API_VERSION, "kind": "EtcdRestore",
             "metadata": {"name": name, "namespace": cluster.namespace}, "spec": {"cluster": request}});
+        if let Some(replaced) = restore.status.and_then(|status| status.safety_backup?.replaced_cluster) {
+            object["metadata"]["annotations"] = json!({label::ALLOW_OTHER_CLUSTER: replaced});
+        }
         cluster.create::<EtcdRestore>(object).await?;
+    }
+    if arguments.allow_unreadable_data {
+        cluster.patch::<EtcdRestore>(&name, json!({"spec": {"allowUnreadableData": true}})).await?;
     }
     let (object, is_well) = wait_for_plan(cluster, &name).await?;
     let undo: EtcdRestore = parse(object)?;
@@ -45,7 +52,8 @@ pub async fn run_undo(
 
 /// Timeouts, kubelet restarts and the identity are those of the restore. Lost nodes are not: they may have rejoined.
 fn undo_request(restore: &EtcdRestore, arguments: &UndoRestoreArguments) -> Result<ClusterRestore, CommandFailure> {
-    let UndoRestoreArguments { restore: name, lost, identity_file, identity_secret } = arguments;
+    let UndoRestoreArguments { restore: name, lost, identity_file, identity_secret, allow_unreadable_data: _ } =
+        arguments;
     let refused = |why: &str| CommandFailure::NotDone(format!("restore {name} cannot be undone: {why}"));
     let original = restore.spec.cluster.as_ref().ok_or_else(|| refused("it re-initialises one member"))?;
     if !has_ended(restore) {
@@ -70,12 +78,19 @@ fn undo_request(restore: &EtcdRestore, arguments: &UndoRestoreArguments) -> Resu
     let secret = identity_secret.clone().map(|SecretKey { name, key }| KeySelector { name, key });
     let given = (secret.is_some() || identity_file.is_some())
         .then(|| Decryption { identity_secret_ref: secret, host_file: identity_file.clone() });
+    // The archives of a replaced cluster have no EtcdBackups, and its successor may not own a location yet.
+    let of_replaced = status.safety_backup.filter(|safety| safety.replaced_cluster.is_some());
+    let archive = of_replaced.and_then(|safety| {
+        Some(ArchiveReference { location_ref: ObjectName { name: safety.location? }, backup_id: safety.backup_id })
+    });
+    let safety_backup = if archive.is_some() { SafetyBackup::BestEffort } else { SafetyBackup::default() };
+    let backup_ref = archive.is_none().then_some(ObjectName { name: backup });
     Ok(ClusterRestore {
-        from: RestoreSource { backup_ref: Some(ObjectName { name: backup }), ..RestoreSource::default() },
+        from: RestoreSource { backup_ref, archive, latest: None },
         lost: lost.iter().cloned().map(NodeName).collect(),
         coordination_ref: None,
         hold_before_release: false,
-        safety_backup: SafetyBackup::default(),
+        safety_backup,
         decryption: given.or_else(|| original.decryption.clone()),
         restart_kubelets: original.restart_kubelets,
         timeouts: original.timeouts.clone(),
@@ -110,8 +125,13 @@ mod tests {
     }
 
     fn request(restore: &EtcdRestore) -> Result<ClusterRestore, CommandFailure> {
-        let arguments =
-            UndoRestoreArguments { restore: "back".into(), lost: vec![], identity_file: None, identity_secret: None };
+        let arguments = UndoRestoreArguments {
+            restore: "back".into(),
+            lost: vec![],
+            identity_file: None,
+            identity_secret: None,
+            allow_unreadable_data: false,
+        };
         undo_request(restore, &arguments)
     }
 

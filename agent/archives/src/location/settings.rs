@@ -13,7 +13,7 @@ use kube::core::DeserializeGuard;
 use lifeboat_crds::document::{DocumentError, Envelope};
 use lifeboat_crds::settings_record::SettingsRecord;
 use lifeboat_crds::signing::{SignatureDomain, SignatureState};
-use lifeboat_crds::{EtcdBackup, EtcdBackupSchedule, Reason, label, layout};
+use lifeboat_crds::{EtcdBackup, EtcdBackupSchedule, Reason, label, layout, status_message};
 use lifeboat_decisions::restore_hold::{ObservedSettings, SettingsDecision, decide_settings};
 use lifeboat_master::host::keys::HostKeys;
 use lifeboat_storage::{ObjectKey, PutMode, RetryPolicy, StoreError, retry};
@@ -105,9 +105,13 @@ impl SettingsFile<'_> {
                 with_older_backups.insert(schedule);
             }
         }
-        let decision = decide(&with_older_backups);
-        if decision.is_changed {
-            self.write(&decision.record).await;
+        let mut decision = decide(&with_older_backups);
+        // Not fatal: the next comparison with the unchanged record finds the same holds.
+        if decision.is_changed
+            && let Err(error) = self.write(&decision.record).await
+        {
+            tracing::warn!(location = name, error, "settings.json could not be written");
+            decision.report.error = Some(status_message(&error));
         }
         Ok(decision)
     }
@@ -128,17 +132,12 @@ impl SettingsFile<'_> {
         }
     }
 
-    /// A failure is only logged: the next comparison with the unchanged record finds the same holds.
-    async fn write(&self, record: &SettingsRecord) {
-        let (Ok(key), Ok(bytes)) = (self.key(), serialize_record(record, self.keys)) else {
-            return tracing::error!("settings.json could not be serialized");
-        };
+    async fn write(&self, record: &SettingsRecord) -> Result<(), String> {
+        let key = self.key().map_err(|error| error.to_string())?;
+        let bytes = serialize_record(record, self.keys).map_err(|error| error.to_string())?;
         let put = self.ownership.store.put(&key, Bytes::from(bytes), PutMode::Overwrite);
-        match tokio::time::timeout(WRITE_TIMEOUT, put).await {
-            Ok(Ok(_)) => {}
-            Ok(Err(error)) => tracing::warn!(%error, "settings.json could not be written"),
-            Err(_elapsed) => tracing::warn!("writing settings.json timed out"),
-        }
+        let written = tokio::time::timeout(WRITE_TIMEOUT, put).await.map_err(|_elapsed| "timed out".to_owned())?;
+        written.map(drop).map_err(|error| error.to_string())
     }
 
     fn key(&self) -> Result<ObjectKey, StoreError> {

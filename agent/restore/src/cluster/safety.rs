@@ -7,11 +7,15 @@ use std::time::Duration;
 
 use lifeboat_archives::archive::encryption::parse_recipients;
 use lifeboat_archives::location::ownership::{OwnershipChecker, OwnershipError};
-use lifeboat_crds::location::{AccessMode, EtcdBackupLocationSpec};
+use lifeboat_archives::location::settings::SettingsFile;
+use lifeboat_crds::EtcdBackupLocation;
+use lifeboat_crds::location::AccessMode;
+use lifeboat_decisions::restore_hold::{EncryptionInForce, encryption_in_force};
 use lifeboat_etcd::error::{EtcdError, EtcdErrorClass};
 use lifeboat_etcd::snapshot::{SnapshotLimits, SnapshotRequest, open_snapshot};
 use lifeboat_etcd::status::fetch_member;
 use lifeboat_master::host::identity::read_or_mint_host_id;
+use lifeboat_master::host::keys::KeyDirectory;
 use lifeboat_master::waits::STORE_ANSWERS_WITHIN;
 use lifeboat_storage::{ErrorClass, ObjectStore};
 use tokio_util::sync::CancellationToken;
@@ -25,9 +29,10 @@ const BEGINS_WITHIN: Duration = Duration::from_secs(10);
 /// known.
 pub async fn find_refusal_of_location(
     state_dir: &Path,
-    (spec, store): (&EtcdBackupLocationSpec, &dyn ObjectStore),
+    (location, store): (&EtcdBackupLocation, &dyn ObjectStore),
     cluster: &str,
 ) -> Option<String> {
+    let spec = &location.spec;
     if spec.access_mode == AccessMode::ReadOnly {
         return Some("the location is ReadOnly, but a restore must write to it".to_owned());
     }
@@ -42,7 +47,8 @@ pub async fn find_refusal_of_location(
     let ownership = OwnershipChecker { store, cluster, me: &me, patience: STORE_ANSWERS_WITHIN, cancel: &cancel };
     match ownership.check().await {
         // One that nobody owns is claimed by the backup itself.
-        Ok(()) | Err(OwnershipError::Unclaimed { .. }) => None,
+        Err(OwnershipError::Unclaimed { .. }) => None,
+        Ok(()) => find_reverted_encryption(state_dir, location, ownership).await,
         Err(OwnershipError::OwnedByAnother(others)) if others.owner.uid == cluster => Some(format!(
             "the location belongs to other masters of this cluster, according to {}. Start the restore on one of \
              those, or make this master an owner with `lifeboat backup create --location FILE --join-owners`, which \
@@ -51,6 +57,23 @@ pub async fn find_refusal_of_location(
         )),
         Err(OwnershipError::Store(error)) if error.class() != ErrorClass::Refused => None,
         Err(error) => Some(error.to_string()),
+    }
+}
+
+async fn find_reverted_encryption(
+    state_dir: &Path,
+    location: &EtcdBackupLocation,
+    ownership: OwnershipChecker<'_>,
+) -> Option<String> {
+    let keys = KeyDirectory::below(state_dir).read().unwrap_or_default().keys;
+    let record = SettingsFile { ownership, keys: &keys }.fetch().await.ok()??;
+    match encryption_in_force(record.encryption.get(location.metadata.name.as_ref()?)?, location) {
+        EncryptionInForce::AsConfigured | EncryptionInForce::Earlier(_) => None,
+        EncryptionInForce::Blocked(_) => Some(
+            "its spec.encryption names a recipient that had been removed, and there is no other recipient to use. Set \
+             spec.encryption to the current recipients, or remove it"
+                .to_owned(),
+        ),
     }
 }
 

@@ -6,9 +6,12 @@ use lifeboat_crds::restore::Finding;
 use lifeboat_master::data_volume::stored_kinds::{StoredBinding, StoredPod, StoredRoleRef, StoredSubject};
 use lifeboat_master::data_volume::stored_object::decode_object;
 use lifeboat_master::host::api_server::LocalApiServer;
-use lifeboat_master::host::certificate::{CertificateSubject, parse_subject};
+use lifeboat_master::host::certificate::CertificateSubject;
 use lifeboat_master::host::shell_words::shell_word;
 use lifeboat_master::kubeadm::keys::certified_keys;
+use lifeboat_master::kubeadm::kubelet_binding::{
+    BINDING as KUBELET_CLIENT_BINDING, ROLE, depends_on_binding, read_kubelet_client,
+};
 use lifeboat_master::kubeadm::stored::KUBEADM_CONFIG;
 
 use super::objects::{API_SERVER_PODS, AUTHENTICATION, BINDINGS, StoredObjects};
@@ -23,7 +26,6 @@ const AUTHORITIES: [(&str, &str); 2] = [
     ),
     ("requestheader-client-ca-file", "Afterwards, restart aggregated API servers such as metrics-server"),
 ];
-const KUBELET_CLIENT_BINDING: &str = "kubeadm:apiserver-kubelet-client";
 const ADMINS_BINDING: &str = "kubeadm:cluster-admins";
 
 /// What this node's API server will start with.
@@ -40,13 +42,10 @@ impl ControlPlane {
     /// Leaves out what cannot be read. Blocking.
     pub fn read(api_server: &LocalApiServer) -> Self {
         let file = |flag| api_server.read_file(flag).ok().flatten();
-        let modes = api_server.manifest.arguments.get("authorization-mode");
         Self {
             version: api_server.manifest.container.image.as_deref().and_then(KubernetesVersion::of_image),
             authorities: AUTHORITIES.map(|(flag, _)| file(flag).map(|pem| certified_keys(&pem)).unwrap_or_default()),
-            kubelet_client: file("kubelet-client-certificate")
-                .filter(|_| modes.is_none_or(|modes| modes.contains("RBAC")))
-                .and_then(|pem| parse_subject(&pem).ok()),
+            kubelet_client: read_kubelet_client(api_server),
         }
     }
 }
@@ -160,14 +159,19 @@ fn missing_bindings(
             || then.iter().any(|(_, binding)| binding.subjects.iter().any(is_client));
         if !is_bound && missing.iter().all(|(name, _)| name != KUBELET_CLIENT_BINDING) {
             let subjects = vec![StoredSubject { kind: "User".into(), name: user.clone(), namespace: String::new() }];
-            let role_ref = StoredRoleRef { name: "system:kubelet-api-admin".into() };
+            let role_ref = StoredRoleRef { name: ROLE.into() };
             missing.push((KUBELET_CLIENT_BINDING.to_owned(), StoredBinding { subjects, role_ref }));
         }
     }
-    missing.iter().map(|(name, binding)| binding_finding(name, binding)).collect()
+    missing.iter().map(|(name, binding)| binding_finding(name, binding, kubelet_client)).collect()
 }
 
-fn binding_finding(name: &str, binding: &StoredBinding) -> Finding {
+fn binding_finding(name: &str, binding: &StoredBinding, kubelet_client: Option<&CertificateSubject>) -> Finding {
+    let when = if name == KUBELET_CLIENT_BINDING && kubelet_client.is_some_and(depends_on_binding) {
+        "The agents or `lifeboat restore start` create it after the restore. Otherwise"
+    } else {
+        "After the restore"
+    };
     let (effect, kubeconfig) = match name {
         KUBELET_CLIENT_BINDING => ("Without it, kubectl logs, exec and port-forward are forbidden", ""),
         ADMINS_BINDING => {
@@ -181,7 +185,7 @@ fn binding_finding(name: &str, binding: &StoredBinding) -> Finding {
         _ => format!(" --user={}", shell_word(name)),
     });
     let message = format!(
-        "the backup lacks the ClusterRoleBinding {name}. {effect}. After the restore, run `kubectl{kubeconfig} create \
+        "the backup lacks the ClusterRoleBinding {name}. {effect}. {when}, run `kubectl{kubeconfig} create \
          clusterrolebinding {} --clusterrole={}{}`",
         shell_word(name),
         shell_word(&binding.role_ref.name),

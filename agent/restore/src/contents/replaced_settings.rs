@@ -14,13 +14,13 @@ use super::{find_api_server, read_keys};
 use crate::host_restores::HostRestoreError;
 use crate::host_restores::kept_data::find_ended_changes;
 
-/// Of the restore with this ID, or else of the last one.
-pub fn read_replaced_settings(node: &LocalMaster, restore: Option<&str>) -> Result<ReplacedSettings, HostRestoreError> {
+/// Of the restore with this ID.
+pub fn read_replaced_settings(node: &LocalMaster, restore: &str) -> Result<ReplacedSettings, HostRestoreError> {
     let Some((time, path)) = find_old_database(&node.place()?, restore)? else {
-        let of = restore.map_or("any restore".to_owned(), |id| format!("restore {id}"));
         return Err(HostRestoreError::Refused(format!(
-            "this node has no old data of {of}: it was rolled back, the node had no data, or `lifeboat restore cleanup` \
-             removed it. The safety backup holds the earlier settings too: see `kubectl lifeboat recover --help`"
+            "this node has no old data of restore {restore}: it was rolled back, the node had no data, or `lifeboat \
+             restore cleanup` removed it. The safety backup holds the earlier settings too: see `kubectl lifeboat \
+             recover --help`"
         )));
     };
     let unreadable = |why: &dyn std::fmt::Display| {
@@ -36,12 +36,9 @@ pub fn read_replaced_settings(node: &LocalMaster, restore: Option<&str>) -> Resu
 }
 
 /// The database, and when it was last written.
-fn find_old_database(
-    place: &EtcdDirectories,
-    restore: Option<&str>,
-) -> Result<Option<(Timestamp, PathBuf)>, HostRestoreError> {
+fn find_old_database(place: &EtcdDirectories, restore: &str) -> Result<Option<(Timestamp, PathBuf)>, HostRestoreError> {
     let written = |path: &Path| Timestamp::try_from(path.metadata().ok()?.modified().ok()?).ok();
-    let ended = find_ended_changes(place)?.into_iter().filter(|(id, _)| restore.is_none_or(|wanted| wanted == id));
+    let ended = find_ended_changes(place)?.into_iter().filter(|(id, _)| id == restore);
     let databases = ended.map(|(_, area)| database_in(&area.old()));
     Ok(databases.filter_map(|path| Some((written(&path)?, path))).max())
 }

@@ -126,8 +126,7 @@ impl RestoreAgent {
             Some(words) => words,
             None => {
                 let store = self.opener.open(&meeting.spec).await.ok()?;
-                find_refusal_of_location(&site.node.state_dir, (&meeting.spec, store.as_ref()), &self.cluster_uid)
-                    .await?
+                find_refusal_of_location(&site.node.state_dir, (meeting, store.as_ref()), &self.cluster_uid).await?
             }
         };
         refused_safety(wanted, self.node.as_str(), &words, RequestForm::Object)

@@ -8,9 +8,7 @@ use lifeboat_archives::archives::file::PortableFile;
 use lifeboat_archives::location::LocationError;
 use lifeboat_archives::location::probe::probe_access;
 use lifeboat_crds::EtcdBackupLocation;
-use lifeboat_crds::member::LastRestore;
 
-use super::reports::{RestoreHistory, read_history};
 use super::{RestoreAgent, RestoreTaskError};
 use crate::cluster::locations::{cache_locations, cached_before, differs_from_cached};
 use crate::host_restores::HostRestoreError;
@@ -27,13 +25,16 @@ impl RestoreAgent {
         let names: Vec<String> = locations.iter().map(|(name, _)| name.clone()).collect();
         self.out_of_reach.retain(&names);
         let state_dir = self.host.state_dir.clone();
-        let restores = self.site().await.ok().map(|host| host.place.own_directory());
-        let kept = tokio::task::spawn_blocking(move || {
-            if let Some(restored) = restores.and_then(|directory| recent_restore(&read_history(&directory))) {
-                locations.extend(cached_before(&state_dir, restored).into_iter().map(|name| (name, None)));
-            }
-            cache_locations(&state_dir, &locations)
-        });
+        let is_gone = |name: &String| !names.contains(name);
+        if cached_before(&state_dir, SystemTime::now()).iter().any(is_gone)
+            && let Some(restored) = (self.last_restore)().await?.map(SystemTime::from)
+            && restored.elapsed().unwrap_or_default() < KEPT_FOR_UNDO
+        {
+            // The time of a restore is in whole seconds.
+            let removed_by_it = cached_before(&state_dir, restored + Duration::from_secs(1));
+            locations.extend(removed_by_it.into_iter().map(|name| (name, None)));
+        }
+        let kept = tokio::task::spawn_blocking(move || cache_locations(&state_dir, &locations));
         let kept = kept.await.map_err(|error| HostRestoreError::Failed(error.to_string()))?;
         kept.map_err(HostRestoreError::from)?;
         Ok(all)
@@ -76,13 +77,4 @@ impl RestoreAgent {
             Err(_elapsed) => Some("the probe timed out".to_owned()),
         }
     }
-}
-
-/// When this node restored older data, if that may still be undone.
-fn recent_restore(history: &RestoreHistory) -> Option<SystemTime> {
-    if history.is_rewinding {
-        return Some(SystemTime::now());
-    }
-    let last = history.last_ended.as_ref().filter(|last| last.outcome == LastRestore::RESTORED)?;
-    Some(SystemTime::from(last.time.as_ref()?.0)).filter(|time| time.elapsed().unwrap_or_default() < KEPT_FOR_UNDO)
 }

@@ -148,7 +148,8 @@ fn told(
         time: Some(Time(time)),
         spec: read_request(directory).ok().flatten(),
         safety_backup: SafetyRecord::read(directory.root()).map(|SafetyRecord { backup_id, location, sha256: _ }| {
-            SafetyBackupReference { backup_id, location, node_name: order.author.clone() }
+            let replaced_cluster = (order.cluster != order.backup.cluster).then(|| order.cluster.clone());
+            SafetyBackupReference { backup_id, location, replaced_cluster, node_name: order.author.clone() }
         }),
     }
 }

@@ -788,6 +788,12 @@ spec:
                             description: Identifies the versions of the objects that were compared.
                             maxLength: 64
                             type: string
+                          error:
+                            description: |-
+                              Why the current settings could not be written to settings.json. Until they are, a restore can revert them without
+                              a hold.
+                            maxLength: 4096
+                            type: string
                           holds:
                             description: Settings that a restore reverted, and that Lifeboat does not follow until you accept or change them.
                             items:
@@ -913,6 +919,12 @@ spec:
                   digest:
                     description: Identifies the versions of the objects that were compared.
                     maxLength: 64
+                    type: string
+                  error:
+                    description: |-
+                      Why the current settings could not be written to settings.json. Until they are, a restore can revert them without
+                      a hold.
+                    maxLength: 4096
                     type: string
                   holds:
                     description: Settings that a restore reverted, and that Lifeboat does not follow until you accept or change them.

@@ -301,6 +301,10 @@ spec:
                           maxLength: 253
                           minLength: 1
                           type: string
+                        replacedCluster:
+                          description: UID of the cluster that it belongs to, if the restore replaced that cluster with another one.
+                          maxLength: 64
+                          type: string
                       required:
                       - backupId
                       - nodeName
@@ -446,6 +450,10 @@ spec:
                         description: The node that took it. `lifeboat restore undo` runs there.
                         maxLength: 253
                         minLength: 1
+                        type: string
+                      replacedCluster:
+                        description: UID of the cluster that it belongs to, if the restore replaced that cluster with another one.
+                        maxLength: 64
                         type: string
                     required:
                     - backupId

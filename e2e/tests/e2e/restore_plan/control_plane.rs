@@ -1,6 +1,7 @@
 //! What has changed outside etcd since the backup: the version of Kubernetes, certificates, keys and permissions.
 
 use anyhow::{Context, Result, ensure};
+use lifeboat_e2e::masters::TestMasters;
 use lifeboat_e2e::restores::HostRestores;
 use lifeboat_e2e::wording::assert_wording;
 
@@ -52,27 +53,45 @@ async fn replaced_authorities_and_service_account_keys_are_named() -> Result<()>
     nodes.bed.shutdown().await
 }
 
-#[tokio::test]
-async fn the_printed_command_lets_a_newer_kubelet_client_certificate_reach_kubelets() -> Result<()> {
-    let nodes = start_node("plan-rbac").await?;
+const CAN_PROXY: &str = "kubectl auth can-i get nodes --subresource=proxy --as kube-apiserver-kubelet-client";
+
+/// Takes a backup without kubeadm's binding for kubelets, and then issues the certificate that needs it.
+async fn back_up_before_upgrade(nodes: &TestMasters) -> Result<HostRestores<'_>> {
     let node = &nodes.nodes()[0];
     // A cluster that an older kubeadm set up does not have it.
     shell(node, "kubectl delete clusterrolebinding kubeadm:apiserver-kubelet-client --ignore-not-found")
         .await?
         .done()?;
-    let before = HostRestores::back_up(&nodes).await?;
+    let before = HostRestores::back_up(nodes).await?;
     // As newer releases of kubeadm issue it: without a group.
     let issue = "cd /etc/kubernetes/pki; openssl req -x509 -key apiserver-kubelet-client.key -CA ca.crt -CAkey ca.key \
                  -subj /CN=kube-apiserver-kubelet-client -days 1 -out apiserver-kubelet-client.crt";
     shell(node, issue).await?.done()?;
+    Ok(before)
+}
+
+#[tokio::test]
+async fn a_restore_creates_the_binding_that_a_newer_kubelet_client_certificate_needs() -> Result<()> {
+    let nodes = start_node("restore-rbac").await?;
+    let (node, before) = (&nodes.nodes()[0], back_up_before_upgrade(&nodes).await?);
+    let plan = before.start(node, &["-o", "json"]).await?.done()?.json()?;
+    shell(node, CAN_PROXY).await?.ended(1, &["no"])?;
+    before.start(node, &["--approve", plan["approvalCode"].as_str().context("no code")?]).await?.done()?;
+    shell(node, &format!("timeout 60 bash -c 'until {CAN_PROXY}; do sleep 0.2; done'")).await?.done()?;
+    nodes.bed.shutdown().await
+}
+
+#[tokio::test]
+async fn the_printed_command_lets_a_newer_kubelet_client_certificate_reach_kubelets() -> Result<()> {
+    let nodes = start_node("plan-rbac").await?;
+    let (node, before) = (&nodes.nodes()[0], back_up_before_upgrade(&nodes).await?);
     let plan = before.start(node, &["-o", "json"]).await?.done()?.json()?;
     let warning = findings(&plan["warnings"], "MissingPermissions").join("\n");
     assert_wording("plan_permissions", &warning);
 
-    let can_proxy = "kubectl auth can-i get nodes --subresource=proxy --as kube-apiserver-kubelet-client";
-    shell(node, can_proxy).await?.ended(1, &["no"])?;
-    shell(node, warning.split('`').nth(1).context("no command")?).await?.done()?;
-    shell(node, &format!("timeout 60 bash -c 'until {can_proxy}; do sleep 0.2; done'")).await?.done()?;
+    shell(node, CAN_PROXY).await?.ended(1, &["no"])?;
+    shell(node, warning.rsplit('`').nth(1).context("no command")?).await?.done()?;
+    shell(node, &format!("timeout 60 bash -c 'until {CAN_PROXY}; do sleep 0.2; done'")).await?.done()?;
     let again = before.start(node, &["-o", "json"]).await?.done()?.json()?;
     ensure!(
         findings(&again["warnings"], "MissingPermissions") == [warning.as_str()],

@@ -32,7 +32,8 @@ const UNREADY_NODES_FIX: &str = "Run `kubectl describe node NAME`. If the networ
     events -A` shows why its pod does not start: it needs a reachable API endpoint, and an admission webhook can \
     block it.";
 const KUBELET_FIX: &str = "Check that the control-plane nodes reach the kubelet's port (10250), and that the kubelet \
-    trusts the API server's --kubelet-client-certificate.";
+    trusts the API server's --kubelet-client-certificate. With serverTLSBootstrap, approve the kubelet's serving \
+    certificate: `kubectl get csr`, then `kubectl certificate approve NAME`.";
 const LOCATION_FIX: &str = "A restore reverts a location's settings and credentials: compare them with the current \
     ones. `kubectl lifeboat doctor` shows the fix for each location.";
 
@@ -213,7 +214,12 @@ fn kubelet_access(answers: &[(String, KubeletAnswer)], nodes: &[ObservedNode], t
             let message = format!("the API server cannot reach the kubelet on {node} ({error})");
             Evaluation::new(times.pending_or(Failed), message).with_fix(KUBELET_FIX)
         }
-        None => Evaluation::new(NotChecked, "no kubelet is known to be running"),
+        None => {
+            let may_report = |node: &ObservedNode| node.not_ready.is_none() && node.lease != LeaseState::Missing;
+            let is_awaited = answers.iter().any(|(name, _)| nodes.iter().any(|it| it.name == *name && may_report(it)));
+            let result = if is_awaited { times.pending_or(NotChecked) } else { NotChecked };
+            Evaluation::new(result, "no kubelet is known to be running")
+        }
     }
 }
 

@@ -111,6 +111,13 @@ fn a_running_kubelet_that_cannot_be_reached_fails() {
 }
 
 #[test]
+fn an_unreachable_kubelet_is_awaited_until_its_lease_shows_whether_it_runs() {
+    let kubelets = Ok(vec![("cp1".into(), KubeletAnswer::Unreachable("timeout".into()))]);
+    let observed = ObservedCluster { kubelets, nodes: Ok(vec![node("cp1", -5)]), ..healthy() };
+    assert_eq!(results(&observed, KubeletAccess), [Pending, NotChecked]);
+}
+
+#[test]
 fn a_check_that_could_not_be_made_never_passes() {
     let denied = ObservedCluster::unobserved(&Unobserved::Denied("no kubeconfig".into()));
     let down = ObservedCluster::unobserved(&Unobserved::Unavailable("no answer".into()));

@@ -166,6 +166,7 @@ fn next_probe(asked: &Assignment, answer: &LocationResult, tasks: &LocationTaskI
     let is_in_doubt = newest_failure.is_some_and(|failed| failed > probed && failed <= *now);
     let period = match trouble {
         _ if tasks.settings_changed => AFTER_CHANGE,
+        None if status.settings.as_ref().is_some_and(|report| report.error.is_some()) => QUICK,
         // Runs meet trouble long before the next probe would.
         None if is_in_doubt => QUICK,
         // A new master may not write before an owner's probe has added it.

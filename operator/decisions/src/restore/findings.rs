@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
+use lifeboat_crds::condition::find;
 use lifeboat_crds::finding::FindingKind;
 use lifeboat_crds::location::AccessMode;
 use lifeboat_crds::order::{WAL_ROOM, room_needed};
@@ -17,6 +18,7 @@ use super::ObservedRestore;
 use super::lifetime::is_over;
 use super::masters::{ListedMaster, RestoreParticipants, answering_member};
 use super::settings::settings_finding;
+use super::undo::is_safety_backup;
 use super::versions::EtcdRelease;
 use crate::assignment::has_fresh_agent;
 use crate::conditions::{human_duration, is_true};
@@ -84,10 +86,10 @@ pub(super) fn collect_findings(grounds: &PlanInput<'_>, masters: &RestorePartici
                 all = all.into_iter().map(Finding::allowing_unreadable_data).collect();
             }
             let name = observed.restore.metadata.name.as_deref().unwrap_or_default();
-            all.extend(settings_finding(
-                &report.reverted_settings,
-                &format!("kubectl lifeboat restore reapply {name}"),
-            ));
+            if !is_safety_backup(&observed.members, &report.backup.backup_id) {
+                let reapply = format!("kubectl lifeboat restore reapply {name}");
+                all.extend(settings_finding(&report.reverted_settings, &reapply));
+            }
             all.extend(lost_quorum);
             all.extend(taking_part.iter().filter_map(unable));
             all.extend(lost.iter().filter_map(|lost| answering(lost, members)));
@@ -262,9 +264,12 @@ fn coordination(grounds: &PlanInput<'_>, observed: &ObservedRestore<'_>) -> Opti
         }
         AccessMode::ReadWrite => return None,
     };
+    let refusal = status.and_then(|status| find(&status.conditions, ConditionType::Writable));
+    let refusal = refusal.filter(|_| !is_writable && location.spec.access_mode == AccessMode::ReadWrite);
+    let cause = refusal.map(|refusal| format!(", or fix the location: {}", refusal.message)).unwrap_or_default();
     let words = format!(
         "location {name} {why}, so the masters cannot coordinate the restore there: name another one in \
-         spec.cluster.coordinationRef"
+         spec.cluster.coordinationRef{cause}"
     );
     Some(Finding::new(FindingKind::CannotCoordinate, words))
 }

@@ -151,8 +151,13 @@ impl<'o> RestoreEvaluation<'o> {
             self.status.outage_seconds.map(|seconds| format!("; the API was away for {seconds} s")).unwrap_or_default();
         let words = format!("etcd was restored{from}{revision} on {} of {total} masters{outage}", tales.len());
         let words = with_more(words, &newest.message) + &workers::describe_workers(self.status.workers.as_ref());
-        let reapply = format!("kubectl lifeboat restore reapply {}", self.name());
-        let words = format!("{words}. To re-apply Lifeboat's settings from before the restore, run `{reapply}`");
+        let is_undo = backup.is_some_and(|backup| undo::is_safety_backup(&self.observed.members, &backup.backup_id));
+        let words = if is_undo {
+            words
+        } else {
+            let reapply = format!("kubectl lifeboat restore reapply {}", self.name());
+            format!("{words}. To re-apply Lifeboat's settings from before the restore, run `{reapply}`")
+        };
         let safety = tales.iter().find_map(|tale| tale.safety_backup.as_ref());
         let words = words + &safety.map(|safety| undo::undo_sentence(self.name(), safety)).unwrap_or_default();
         if !is_shown {

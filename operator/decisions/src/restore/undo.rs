@@ -9,6 +9,7 @@ use lifeboat_crds::{ConditionType, EtcdBackup, EtcdRestoreStatus, Reason};
 
 use super::history::reported_restores;
 use super::{RestoreEvaluation, set_condition};
+use crate::TrackedAgent;
 use crate::conditions::{ConditionDraft, is_true};
 
 /// The name that the EtcdBackup of a safety backup has, or will have once its location is listed.
@@ -22,6 +23,11 @@ pub(super) fn undo_sentence(restore: &str, safety: &SafetyBackupReference) -> St
         ". The previous state is in safety backup {}: `kubectl lifeboat restore undo {restore}` restores it",
         safety.backup_id
     )
+}
+
+/// Whether a restore of this backup is an undo. The settings that it replaces are those that the undone restore reverted.
+pub(super) fn is_safety_backup(members: &[TrackedAgent], backup_id: &str) -> bool {
+    reported_restores(members).filter_map(|report| report.safety_backup.as_ref()).any(|it| it.backup_id == backup_id)
 }
 
 /// Whether `backupRef` holds the ID of this backup in place of its name.

@@ -54,7 +54,17 @@ pub(super) fn compare(
     let (version, recipients) = (version_of(&location.metadata), recipients_of(location).to_vec());
     let mut removed = Vec::new();
     if let Some(earlier) = record.encryption.get_mut(&name) {
-        let is_reverted = earlier.hold.is_some() || comparison.is_reverted(&earlier.version, &version);
+        let is_reverted = earlier.hold.is_some() || comparison.is_reverted(&earlier.version, &location.metadata);
+        if earlier.hold.is_none()
+            && version.uid == earlier.version.uid
+            && version.generation < earlier.version.generation
+        {
+            // Whatever an older generation names in addition was removed, perhaps before the record began.
+            let known: Vec<String> = earlier.recipients.iter().map(|recipient| fingerprint(recipient)).collect();
+            let mut returned: Vec<String> = recipients.iter().map(|recipient| fingerprint(recipient)).collect();
+            returned.retain(|one| !known.contains(one) && !earlier.removed.contains(one));
+            earlier.removed.extend(returned);
+        }
         if is_reverted
             && is_encryption_weakened(earlier, location)
             && let Some(id) = comparison.hold(earlier.hold.as_ref(), &format!("encryption {name}"))

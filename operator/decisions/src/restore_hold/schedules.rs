@@ -9,6 +9,7 @@ use lifeboat_crds::schedule::Retention;
 use lifeboat_crds::settings_record::{RecordedSchedule, RestoreHold, SchedulePolicy, SettingsRecord};
 
 use super::{Comparison, ObservedSettings, version_of};
+use crate::retention::has_rules;
 
 /// Deleted schedules that the record remembers. An older one is still held after a restore that is detected.
 const MOST_REMOVED: usize = 256;
@@ -33,8 +34,8 @@ pub(super) fn compare(
         let held = earlier.and_then(|earlier| {
             let uses_location = [&earlier, &current].iter().any(|one| one.policy.location == location)
                 || observed.with_older_backups.contains(&name);
-            let is_reverted =
-                earlier.hold.is_some() || (uses_location && comparison.is_reverted(&earlier.version, &current.version));
+            let is_reverted = earlier.hold.is_some()
+                || (uses_location && comparison.is_reverted(&earlier.version, &schedule.metadata));
             let reverted = weakened(&earlier, &current.policy).filter(|_| is_reverted)?;
             let id = comparison.hold(earlier.hold.as_ref(), &format!("schedule {name}"))?;
             let message = format!(
@@ -133,6 +134,10 @@ fn weakened_rules(earlier: &Retention, current: &Retention) -> Vec<String> {
         (None, Some(is)) => found.push(format!("maxAgeDays is {is}, was not set")),
         (Some(was), Some(is)) if is < was => found.push(format!("maxAgeDays is {is}, was {was}")),
         (Some(_), Some(_)) | (_, None) => {}
+    }
+    let keeps_all_by_age = |retention: &Retention| retention.max_age_days.filter(|_| !has_rules(retention));
+    if let (Some(days), None) = (keeps_all_by_age(earlier), keeps_all_by_age(current)) {
+        found.push(format!("it kept every backup for {days} days"));
     }
     found
 }

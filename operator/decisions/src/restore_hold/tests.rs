@@ -90,6 +90,11 @@ fn a_weakened_schedule_is_held_until_the_earlier_settings_are_applied_again() {
         (keep_last(1), keep_last(100), "keepLast is 1, was 100"),
         (json!({"retention": {"keepYearly": 0}}), json!({"retention": {"keepYearly": 5}}), "keepYearly is 0, was 5"),
         (json!({"retention": {"maxAgeDays": 3}}), json!({"retention": {"maxAgeDays": null}}), "maxAgeDays is 3"),
+        (
+            json!({"retention": {"keepLast": 1, "keepDaily": 0, "keepWeekly": 0, "keepMonthly": 0, "maxAgeDays": 9}}),
+            keep_last(0),
+            "it kept every backup for 9 days",
+        ),
         (json!({"suspend": false}), json!({"suspend": true}), "suspend is false"),
         (json!({"schedule": "@hourly"}), json!({"schedule": "@daily"}), "schedule is \"@hourly\""),
         (json!({"adoptArchives": true}), json!({"adoptArchives": false}), "adoptArchives is true"),
@@ -185,6 +190,39 @@ fn backups_stay_encrypted_to_the_recipients_from_before_the_restore() {
 }
 
 #[test]
+fn a_recipient_that_was_removed_before_the_record_began_is_held() {
+    let mut cluster = Cluster::new();
+    cluster.encrypt_to(&["leaked"]);
+    let backup = cluster.objects.clone();
+    cluster.record = None;
+    cluster.encrypt_to(&["good"]);
+    cluster.encrypt_to(&["good"]);
+    cluster.encrypt_to(&["good"]);
+    cluster.restore(&backup);
+    assert_eq!(cluster.holds().len(), 1);
+    assert_eq!(cluster.encryption(), earlier("good"));
+    assert_eq!(cluster.encrypt_to(&["new"]), []);
+}
+
+#[test]
+fn weaker_settings_that_are_reapplied_are_held_until_a_person_edits_them() {
+    let mut cluster = Cluster::new();
+    cluster.encrypt_to(&["leaked"]);
+    cluster.encrypt_to(&["good"]);
+    cluster.edit_schedule(keep_last(100));
+    let Objects { location, schedules } = &mut cluster.objects;
+    for metadata in [&mut location.metadata, &mut schedules[0].metadata] {
+        let next = metadata.generation.unwrap() + 1;
+        metadata.annotations = Some([(label::REAPPLIED_GENERATION.to_owned(), next.to_string())].into());
+    }
+    assert_eq!(cluster.encrypt_to(&["leaked"]).len(), 1);
+    assert_eq!(cluster.edit_schedule(keep_last(1)).len(), 2);
+    cluster.encrypt_to(&["good"]);
+    assert_eq!(cluster.edit_schedule(keep_last(100)), []);
+    assert_eq!(cluster.edit_schedule(keep_last(1)), [], "the annotation names an earlier generation");
+}
+
+#[test]
 fn a_new_recipient_is_used_right_after_a_restore() {
     let mut cluster = Cluster::new();
     cluster.encrypt_to(&["leaked"]);
@@ -219,7 +257,7 @@ fn accepting_one_hold_leaves_the_other() {
 }
 
 fn any_retention() -> impl Strategy<Value = Retention> {
-    (1..3, 0..2, 0..2, proptest::option::of(1..4), 1..3).prop_map(|(keep_last, keep_hourly, keep_daily, age, least)| {
+    (0..3, 0..2, 0..2, proptest::option::of(1..4), 1..3).prop_map(|(keep_last, keep_hourly, keep_daily, age, least)| {
         Retention {
             keep_last,
             keep_hourly,
