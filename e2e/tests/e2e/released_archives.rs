@@ -84,7 +84,11 @@ async fn restore(masters: &TestMasters) -> Result<()> {
     // The location has one directory, named after the cluster that the release backed up.
     let cluster = std::fs::read_dir(node.path(STORED).join("plain"))?.next().context("no cluster")??.file_name();
     let cluster = cluster.to_string_lossy();
-    masters.restore(node, &["--perform", "--file", file, "--allow-other-cluster", &cluster]).await?.done()?;
+    let member = format!("{}=https://{}:2380", node.name, node.ip);
+    masters
+        .restore(node, &["--perform", "--file", file, "--allow-other-cluster", &cluster, "--member", &member])
+        .await?
+        .done()?;
     masters.start_etcd().await?;
     masters.start_api().await?;
     ensure!(masters.created().await? == ["released"]);

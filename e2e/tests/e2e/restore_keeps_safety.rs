@@ -237,7 +237,7 @@ async fn the_plan_is_blocked_if_a_hold_would_refuse_the_safety_backup() -> Resul
     scenario.wait_for_hold().await?;
 
     scenario.cluster.apply(&restore("back", &json!({"backupRef": {"name": name_of(&plain)}}))).await?;
-    let planned = scenario.wait_for("etcdr", "back", |restore| restore["status"]["plan"].is_object()).await?;
+    let planned = scenario.wait_for("etcdr", "back", |restore| restore["status"]["plan"]["members"].is_array()).await?;
     ensure!(planned["status"]["plan"]["blockers"].to_string().contains("SafetyRefused: "), "{planned:#}");
     scenario.cluster.shutdown().await
 }

@@ -76,14 +76,23 @@ async fn restore_the_other(cluster: &mut TestCluster) -> Result<(String, String)
     Ok((own, other))
 }
 
+/// Until then, no backup is written among the other cluster's archives.
+async fn take_over(cluster: &TestCluster, other: &str) -> Result<()> {
+    cluster.apply(&backup("meanwhile", "bucket")).await?;
+    let failed = cluster.wait_for("etcdb", "meanwhile", 3 * MINUTE, is_terminal).await?;
+    ensure!(failed["status"]["failure"]["reason"] == "OwnedByAnother", "{failed:#}");
+    let is_refused = |l: &Value| reason(l, "Writable") == "OwnedByAnother";
+    cluster.wait_for("etcdbl", "bucket", 3 * MINUTE, is_refused).await.context("whose archives these are")?;
+    cluster.kubectl(&["annotate", "etcdbl", "bucket", &format!("etcd.lifeboat.dev/take-over={other}")]).await?;
+    cluster.wait_for("etcdbl", "bucket", 2 * MINUTE, |l| is_condition(l, "Writable", "True")).await?;
+    Ok(())
+}
+
 #[tokio::test]
 async fn a_restore_of_another_cluster_is_undone() -> Result<()> {
     let mut cluster = TestCluster::start(ClusterSetup::restorable("undo-another", 1)).await?;
-    let (own, _) = restore_the_other(&mut cluster).await?;
-    cluster.wait_for("etcdbl", "bucket", 3 * MINUTE, |l| reason(l, "Writable") == "OwnedByAnother").await?;
-    let uid = cluster.cluster_uid().await?;
-    cluster.kubectl(&["annotate", "etcdbl", "bucket", &format!("etcd.lifeboat.dev/take-over={uid}")]).await?;
-    cluster.wait_for("etcdbl", "bucket", 2 * MINUTE, |l| is_condition(l, "Writable", "True")).await?;
+    let (own, other) = restore_the_other(&mut cluster).await?;
+    take_over(&cluster, &other).await?;
 
     PluginUser::new(&cluster, cluster.bed.kubeconfig())?.lifeboat("restore undo theirs", 0, &[]).await?;
     let (_, code) = planned(&cluster, "undo-theirs").await?;
@@ -97,13 +106,7 @@ async fn a_restore_of_another_cluster_is_undone() -> Result<()> {
 async fn a_backup_of_another_cluster_is_restored_where_allowed_and_its_archives_are_taken_over_first() -> Result<()> {
     let mut cluster = TestCluster::start(ClusterSetup::restorable("of-another", 1)).await?;
     let (_, other) = restore_the_other(&mut cluster).await?;
-    cluster.apply(&backup("meanwhile", "bucket")).await?;
-    let failed = cluster.wait_for("etcdb", "meanwhile", 3 * MINUTE, is_terminal).await?;
-    ensure!(failed["status"]["failure"]["reason"] == "OwnedByAnother", "{failed:#}");
-    let is_refused = |l: &Value| reason(l, "Writable") == "OwnedByAnother";
-    cluster.wait_for("etcdbl", "bucket", 3 * MINUTE, is_refused).await.context("whose archives these are")?;
-    cluster.kubectl(&["annotate", "etcdbl", "bucket", &format!("etcd.lifeboat.dev/take-over={other}")]).await?;
-    cluster.wait_for("etcdbl", "bucket", 2 * MINUTE, |l| is_condition(l, "Writable", "True")).await?;
+    take_over(&cluster, &other).await?;
     cluster.apply(&backup("own", "bucket")).await?;
     let done = cluster.wait_for("etcdb", "own", 2 * MINUTE, is_terminal).await?;
     ensure!(is_condition(&done, "Complete", "True"), "{done:#}");
