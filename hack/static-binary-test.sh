@@ -28,6 +28,7 @@ work=$testbed/debian-13-work root=$testbed/debian-13-work/root
 mkdir -p "$work"
 mount -t tmpfs work "$work"
 mkdir -p "$work"/{upper,overlay,root,s3/backups}
+cp --recursive e2e/tests/data/releases/20bbcf83/plain/. "$work/s3/backups"
 mount -t overlay debian -o "lowerdir=$base,upperdir=$work/upper,workdir=$work/overlay" "$root"
 mount -t proc proc "$root/proc"
 mount --rbind /dev "$root/dev"
@@ -40,7 +41,7 @@ certificate=(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -node
 "${certificate[@]}" -subj /CN=store -keyout "$work/store.key" -out "$work/store.crt" -CAkey "$work/ca.key" \
   -CA "$root/usr/local/share/ca-certificates/store.crt" -addext basicConstraints=CA:FALSE \
   -addext subjectAltName=DNS:in-hosts.test,DNS:store.corp.test,DNS:store 2> /dev/null
-within update-ca-certificates > /dev/null
+within update-ca-certificates > /dev/null 2>&1
 ROOT_ACCESS_KEY=user ROOT_SECRET_KEY=password "$testbed/bin/versitygw" --port 127.0.0.1:7070 --quiet \
   --cert "$work/store.crt" --key "$work/store.key" posix "$work/s3" > "$work/s3.log" 2>&1 &
 printf 'AWS_ACCESS_KEY_ID=user\nAWS_SECRET_ACCESS_KEY=password\n' > "$root/keys"
@@ -69,7 +70,7 @@ metadata: {name: store}
 spec:
   s3: {bucket: backups, region: us-east-1, endpoint: "https://$2:7070", forcePathStyle: true, credentialsFile: /keys}
 YAML
-  expect "$1" "$2 with hosts: $sources" lifeboat backup list --location /location.yaml --cluster 00000000-0000-0000-0000-000000000000
+  expect "$1" "$2 with hosts: $sources" lifeboat backup list --location /location.yaml
 }
 
 for binary in lifeboat lifeboat-operator kubectl-lifeboat; do
