@@ -203,7 +203,9 @@ async fn a_restore_is_undone_by_the_printed_command() -> Result<()> {
     let environment = plugin(&cluster, undo)?;
     terminal.envs(environment.as_std().get_envs().filter_map(|(name, value)| Some((name, value?))));
     terminal.env("SHELL", "/bin/sh").args(["--quiet", "--return", "--command", undo, "/dev/null"]).kill_on_drop(true);
-    run_with_input(&mut cluster, terminal, "undo-back\n").await?.ended(0, &["Restore undo-back: etcd was restored"])?;
+    let undoing = run_with_input(&mut cluster, terminal, "undo-back\n").await?;
+    let undoing = undoing.ended(0, &["Restore undo-back: etcd was restored"])?;
+    ensure!(!undoing.out.contains("restore reapply"), "it would bring back the settings that were just undone");
 
     ensure!(has_newer_config_map(&cluster).await?);
     let undone = wait_for_condition(&mut cluster, "etcdr", "back", "Undone").await?;

@@ -148,6 +148,7 @@ fn missing_bindings(
     let then = bindings(restored);
     let mut missing = current.map(bindings).unwrap_or_default();
     missing.retain(|(name, _)| name.starts_with("kubeadm:") && then.iter().all(|(known, _)| known != name));
+    let mut is_bound = false;
     if let Some(CertificateSubject { user, groups }) = kubelet_client {
         let is_client = |subject: &StoredSubject| match subject.kind.as_str() {
             "User" => subject.name == *user,
@@ -155,7 +156,7 @@ fn missing_bindings(
             _ => false,
         };
         // Members of system:masters need no binding.
-        let is_bound = groups.iter().any(|group| group == "system:masters")
+        is_bound = groups.iter().any(|group| group == "system:masters")
             || then.iter().any(|(_, binding)| binding.subjects.iter().any(is_client));
         if !is_bound && missing.iter().all(|(name, _)| name != KUBELET_CLIENT_BINDING) {
             let subjects = vec![StoredSubject { kind: "User".into(), name: user.clone(), namespace: String::new() }];
@@ -163,16 +164,20 @@ fn missing_bindings(
             missing.push((KUBELET_CLIENT_BINDING.to_owned(), StoredBinding { subjects, role_ref }));
         }
     }
-    missing.iter().map(|(name, binding)| binding_finding(name, binding, kubelet_client)).collect()
+    let is_created = !is_bound && kubelet_client.is_some_and(depends_on_binding);
+    missing.iter().map(|(name, binding)| binding_finding(name, binding, is_bound, is_created)).collect()
 }
 
-fn binding_finding(name: &str, binding: &StoredBinding, kubelet_client: Option<&CertificateSubject>) -> Finding {
-    let when = if name == KUBELET_CLIENT_BINDING && kubelet_client.is_some_and(depends_on_binding) {
+/// `is_bound`: this node's API server reaches kubelets anyway. `is_created`: Lifeboat will create the binding for that.
+fn binding_finding(name: &str, binding: &StoredBinding, is_bound: bool, is_created: bool) -> Finding {
+    let when = if name == KUBELET_CLIENT_BINDING && is_created {
         "The agents or `lifeboat restore start` create it after the restore. Otherwise"
     } else {
         "After the restore"
     };
     let (effect, kubeconfig) = match name {
+        // `kubeadm upgrade` creates the binding, but renews the certificate with its old group.
+        KUBELET_CLIENT_BINDING if is_bound => ("Nodes that newer kubeadm joins need it for kubectl logs and exec", ""),
         KUBELET_CLIENT_BINDING => ("Without it, kubectl logs, exec and port-forward are forbidden", ""),
         ADMINS_BINDING => {
             ("Without it, admin.conf has no permissions", " --kubeconfig /etc/kubernetes/super-admin.conf")

@@ -151,7 +151,8 @@ impl<'o> RestoreEvaluation<'o> {
             self.status.outage_seconds.map(|seconds| format!("; the API was away for {seconds} s")).unwrap_or_default();
         let words = format!("etcd was restored{from}{revision} on {} of {total} masters{outage}", tales.len());
         let words = with_more(words, &newest.message) + &workers::describe_workers(self.status.workers.as_ref());
-        let is_undo = backup.is_some_and(|backup| undo::is_safety_backup(&self.observed.members, &backup.backup_id));
+        // An object that was created again after the restore has no plan.
+        let is_undo = newest.backup_id.as_ref().is_some_and(|id| undo::is_safety_backup(&self.observed.members, id));
         let words = if is_undo {
             words
         } else {
