@@ -37,12 +37,13 @@ async fn store(masters: &TestMasters, commit: &str) -> Result<()> {
     let binary = workspace().join("target/released").join(commit).join("bin/lifeboat");
     ensure!(binary.exists(), "{} does not exist: run hack/released.sh", binary.display());
     masters.create("released").await?;
-    std::fs::create_dir_all(node.path(STORED))?;
-    let identity = node.path(STORED).join("identity.txt").to_string_lossy().into_owned();
+    // A directory location refuses backups on a disk that is more than 80 % full.
+    node.mount_tmpfs(STORED, "64m").await?;
+    let identity = node.live_path(STORED).join("identity.txt").to_string_lossy().into_owned();
     run("age-keygen", &["-o", &identity]).await?;
     let recipient = run("age-keygen", &["-y", &identity]).await?;
     for name in LOCATIONS {
-        std::fs::create_dir(node.path(STORED).join(name))?;
+        std::fs::create_dir(node.live_path(STORED).join(name))?;
         let mut spec = json!({"directory": {"mount": name, "path": format!("{STORED}/{name}")}});
         if name == "encrypted" {
             spec["encryption"] = json!({"recipients": [recipient.trim()]});
@@ -52,7 +53,7 @@ async fn store(masters: &TestMasters, commit: &str) -> Result<()> {
             "metadata": {"name": name}, "spec": spec,
         });
         let file = format!("{STORED}/{name}.yaml");
-        std::fs::write(node.path(&file), serde_norway::to_string(&location)?)?;
+        std::fs::write(node.live_path(&file), serde_norway::to_string(&location)?)?;
         masters.run_program(node, &binary.to_string_lossy(), &["etcd", "backup", "--location", &file]).await?.done()?;
     }
     Ok(())
@@ -121,7 +122,7 @@ async fn every_release_has_a_fixture() -> Result<()> {
             let masters = one_node("release").await?;
             store(&masters, commit).await?;
             std::fs::create_dir_all(fixture(commit))?;
-            copy(&masters.nodes()[0].path(STORED), &fixture(commit)).await?;
+            copy(&masters.nodes()[0].live_path(STORED), &fixture(commit)).await?;
             masters.bed.shutdown().await?;
         }
         ensure!(LOCATIONS.iter().all(|name| fixture(commit).join(name).is_dir()), "{commit}");
