@@ -2,6 +2,7 @@
 # The object store: versitygw over a directory, with TLS of a CA of its own, on the host's end of the bridge.
 #
 #   store.sh start | stop        stop keeps what is stored
+#   store.sh rotate SECRET       from now on only this secret key is accepted
 #   store.sh freeze | thaw       connections stay, nothing is answered
 set -euo pipefail
 . "$(dirname "$0")/settings.sh"
@@ -19,7 +20,7 @@ start() {
     openssl x509 -req -in "$store/tls.csr" -CA "$store/ca.crt" -CAkey "$store/ca.key" -days 3650 -out "$store/tls.crt" \
       -extfile <(echo "subjectAltName=IP:$host") 2> /dev/null
   fi
-  ROOT_ACCESS_KEY=cluster ROOT_SECRET_KEY=cluster-tier setsid "$testbed/bin/versitygw" --port "$host:7070" \
+  ROOT_ACCESS_KEY=cluster ROOT_SECRET_KEY=$(cat "$store/secret" 2> /dev/null || echo cluster-tier) setsid "$testbed/bin/versitygw" --port "$host:7070" \
     --cert "$store/tls.crt" --key "$store/tls.key" posix "$store/data" > "$store/log" 2>&1 < /dev/null 9>&- &
   echo $! > "$pid"
   for _ in $(seq 100); do
@@ -35,10 +36,20 @@ stop() {
   rm -f "$pid"
 }
 
+rotate() {
+  local old
+  old=$(cat "$pid")
+  stop
+  while grep -qs versitygw "/proc/$old/cmdline"; do sleep 0.1; done
+  echo "$1" > "$store/secret"
+  start
+}
+
 freeze() { kill -STOP "$(cat "$pid")"; }
 thaw() { kill -CONT "$(cat "$pid")"; }
 
 case ${1:-} in
   start | stop | freeze | thaw) "$1" ;;
-  *) die "usage: store.sh start|stop|freeze|thaw" ;;
+  rotate) rotate "$2" ;;
+  *) die "usage: store.sh start|stop|freeze|thaw|rotate SECRET" ;;
 esac

@@ -9,7 +9,7 @@ missing_for() {
       testbed | cluster | root) [ "$(id -u)" = 0 ] || { echo root; return; } ;;&
       cluster) [ -d /sys/fs/cgroup/memory ] || { echo "the controllers of cgroup v1 (docs/testing.md)"; return; } ;;
       history | released) git cat-file -e "$(hack/project.sh releases | head -n 1)^{commit}" 2> /dev/null || { echo "the Git history"; return; } ;;
-      stores | older | deny) command -v micromamba > /dev/null || { echo micromamba; return; } ;;&
+      micromamba | stores | older | deny) command -v micromamba > /dev/null || { echo micromamba; return; } ;;&
       stores) command -v npm > /dev/null || { echo npm; return; } ;;
     esac
   done
@@ -17,7 +17,7 @@ missing_for() {
 
 prepare_one() {
   case $1 in
-    - | root | history) ;;
+    - | root | history | micromamba) ;;
     build) hack/nextest.sh && cargo build --workspace --all-targets --locked ;;
     tools | testbed) hack/build-tools.sh ;;
     cluster) hack/build-tools.sh && hack/cluster/parts.sh ;;
