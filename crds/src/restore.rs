@@ -338,6 +338,9 @@ pub struct SafetyBackupReference {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub location: Option<String>,
+    /// Whether an undo needs an age identity.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub encrypted: bool,
     /// UID of the cluster that it belongs to, if the restore replaced that cluster with another one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]

@@ -322,6 +322,7 @@ async fn save_file(
         stored_size_bytes: None,
         size_bytes: size,
         sha256: hex::encode(file_sha256),
+        is_encrypted: false,
         verified: if database.is_some() { VerificationLevel::Content } else { VerificationLevel::Checksum },
         revision: database.map(|database| database.revision),
         content_hash: database.map(|database| database.content_hash.to_string()),

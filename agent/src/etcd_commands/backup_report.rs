@@ -30,6 +30,8 @@ pub struct BackupReport {
     pub size_bytes: u64,
     /// SHA-256 of the snapshot, hex.
     pub sha256: String,
+    #[serde(skip)]
+    pub is_encrypted: bool,
     /// What was proven.
     pub verified: VerificationLevel,
     /// Newest revision; nothing where the pages could not be read.

@@ -179,6 +179,7 @@ pub async fn upload_backup(
         stored_size_bytes: u64::try_from(*stored_size_bytes).ok(),
         size_bytes: u64::try_from(*size_bytes).unwrap_or(0),
         sha256: sha256.clone(),
+        is_encrypted: facts.encryption.is_some(),
         verified: facts.verification.level,
         revision: *revision,
         content_hash: content_hash.clone(),

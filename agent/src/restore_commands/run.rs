@@ -199,6 +199,7 @@ impl SafetyBackupTaker for SafetyUpload {
         let taken =
             taken.map_err(|error| HostControlError { words: error.to_string(), is_permanent: is_refusal(&error) })?;
         let location = LocationFile::read(&file).ok().map(|file| file.name());
-        Ok(SafetyRecord { backup_id: taken.backup_id.unwrap_or_default(), location, sha256: Some(taken.sha256) })
+        let backup_id = taken.backup_id.unwrap_or_default();
+        Ok(SafetyRecord { backup_id, location, sha256: Some(taken.sha256), encrypted: taken.is_encrypted })
     }
 }

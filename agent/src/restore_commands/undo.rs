@@ -37,9 +37,8 @@ pub async fn run(
 /// How to undo a restore that has just ended.
 pub fn undo_text(host: &RestoreHost, id: &RestoreId, location: &ArchiveLocationArguments) -> String {
     match find_safety_backup(host, id) {
-        Ok(SafetyRecord { backup_id, .. }) => {
-            let is_encrypted = location.read_location_file().is_ok_and(|it| it.location().spec.encryption.is_some());
-            let identity = if is_encrypted { " --identity KEYFILE" } else { "" };
+        Ok(SafetyRecord { backup_id, encrypted, .. }) => {
+            let identity = if encrypted { " --identity KEYFILE" } else { "" };
             format!(
                 "The previous state is in safety backup {backup_id}. To undo this restore, run on this node:\n\n  \
                  lifeboat restore undo {id} {}{identity}\n",

@@ -163,6 +163,7 @@ async fn encryption_stays_on_after_a_restore_and_in_the_next_safety_backup() -> 
 
     scenario.restore(&unencrypted).await?;
     scenario.restore(&unencrypted).await?;
+    scenario.wait_for("etcdr", "restore-2", |restore| restore["status"]["safetyBackup"]["encrypted"] == true).await?;
     scenario.back_up("held").await?;
     let mut recipients = scenario.recipients_of_archives()?;
     ensure!(recipients.remove(0).is_null(), "the first backup is not encrypted");

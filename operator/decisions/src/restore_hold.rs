@@ -95,8 +95,8 @@ pub fn settings_digest<'s>(
 pub fn hold_advice(hold: &RestoreHold, namespace: &str, location: &str) -> String {
     let effect = if hold.schedule.is_some() { " and let it delete backups" } else { "" };
     format!(
-        "Re-apply the earlier settings, or accept the restored ones{effect}: kubectl -n {namespace} annotate \
-         --overwrite etcdbl {location} {}={}",
+        "Re-apply the earlier settings: `kubectl lifeboat restore reapply RESTORE`, or edit the objects. Or accept the \
+         restored ones{effect}: kubectl -n {namespace} annotate --overwrite etcdbl {location} {}={}",
         label::ACCEPT_RESTORED,
         hold.id
     )

@@ -27,18 +27,25 @@ pub fn outcome_text(restore: &EtcdRestore) -> String {
         screen.paragraph(&format!("It was undone: {}.", undone.message));
         return screen.into_text();
     }
-    if let Some(SafetyBackupReference { backup_id, location, node_name, replaced_cluster: _ }) = &status.safety_backup {
+    if let Some(SafetyBackupReference { backup_id, location, encrypted, node_name, replaced_cluster: _ }) =
+        &status.safety_backup
+    {
         let id = status.restore_id.as_deref().unwrap_or("--latest");
         let file = location.as_ref().map(|name| format!("/var/lib/lifeboat/locations/{name}/location.yaml"));
         screen.gap();
         screen.paragraph(&format!("To undo this restore, from safety backup {backup_id}:"));
-        screen.verbatim(&format!("kubectl lifeboat restore undo {name}"));
         let decryption = restore.spec.cluster.as_ref().and_then(|request| request.decryption.as_ref());
+        if *encrypted && decryption.is_none() {
+            screen.verbatim(&format!("kubectl lifeboat restore undo {name} --identity-secret SECRET/KEY"));
+            screen.paragraph("The safety backup is encrypted: put your age identity into that Secret first.");
+        } else {
+            screen.verbatim(&format!("kubectl lifeboat restore undo {name}"));
+        }
         if let Some(secret) = decryption.and_then(|decryption| decryption.identity_secret_ref.as_ref()) {
             let name = &secret.name;
             screen.paragraph(&format!("If the Secret {name} was newer than the backup, first create it again."));
         }
-        let identity = if decryption.is_some() { " --identity KEYFILE" } else { "" };
+        let identity = if *encrypted { " --identity KEYFILE" } else { "" };
         let file = file.as_deref().unwrap_or("FILE");
         screen.paragraph(&format!("Without the API, as root on {node_name}:"));
         screen.verbatim(&format!("lifeboat restore undo {id} --location {file}{identity}"));
@@ -58,6 +65,14 @@ mod tests {
 
     use super::*;
     use crate::restore::tests::restore;
+
+    #[test]
+    fn both_commands_take_an_identity_if_the_safety_backup_is_encrypted() {
+        let status =
+            json!({"safetyBackup": {"backupId": "20261124-113000-0123abcd", "nodeName": "cp1", "encrypted": true}});
+        let text = outcome_text(&restore("Restored", "", &[("Complete", "Restored")], status));
+        assert!(text.contains("undo back --identity-secret ") && text.contains(" --identity KEYFILE"), "{text}");
+    }
 
     #[test]
     fn an_undo_is_offered_only_for_a_restore_that_succeeded() {

@@ -78,6 +78,13 @@ fn undo_request(restore: &EtcdRestore, arguments: &UndoRestoreArguments) -> Resu
     let secret = identity_secret.clone().map(|SecretKey { name, key }| KeySelector { name, key });
     let given = (secret.is_some() || identity_file.is_some())
         .then(|| Decryption { identity_secret_ref: secret, host_file: identity_file.clone() });
+    let decryption = given.or_else(|| original.decryption.clone());
+    if decryption.is_none() && status.safety_backup.as_ref().is_some_and(|safety| safety.encrypted) {
+        return Err(CommandFailure::NotDone(format!(
+            "the safety backup of restore {name} is encrypted. Add --identity-secret SECRET/KEY, or --identity-file \
+             PATH for a file on every control-plane node"
+        )));
+    }
     // The archives of a replaced cluster have no EtcdBackups, and its successor may not own a location yet.
     let of_replaced = status.safety_backup.filter(|safety| safety.replaced_cluster.is_some());
     let archive = of_replaced.and_then(|safety| {
@@ -91,7 +98,7 @@ fn undo_request(restore: &EtcdRestore, arguments: &UndoRestoreArguments) -> Resu
         coordination_ref: None,
         hold_before_release: false,
         safety_backup,
-        decryption: given.or_else(|| original.decryption.clone()),
+        decryption,
         restart_kubelets: original.restart_kubelets,
         timeouts: original.timeouts.clone(),
     })
@@ -140,10 +147,13 @@ mod tests {
         let complete = ("Complete", "Restored");
         let undo = request(&restore("Restored", "", &[complete], with_safety())).unwrap();
         assert_eq!(undo.from.backup_ref.unwrap().name, "safety-20261124-113000-0123abcd");
+        let mut encrypted = with_safety();
+        encrypted["safetyBackup"]["encrypted"] = json!(true);
         for refused in [
             restore("Running", "", &[], with_safety()),
             restore("RolledBack", "", &[("Failed", "RolledBack")], with_safety()),
             restore("Restored", "", &[complete], json!({})),
+            restore("Restored", "", &[complete], encrypted),
             restore("Restored", "", &[complete, ("Undone", "Restored")], with_safety()),
         ] {
             assert!(request(&refused).is_err(), "{refused:?}");

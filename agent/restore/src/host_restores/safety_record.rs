@@ -19,6 +19,8 @@ pub struct SafetyRecord {
     pub location: Option<String>,
     /// Of the snapshot. With it this node trusts the backup even if it had no key to sign it with.
     pub sha256: Option<String>,
+    #[serde(default)]
+    pub encrypted: bool,
 }
 
 impl SafetyRecord {
@@ -42,7 +44,8 @@ mod tests {
     #[test]
     fn details_count_only_for_the_backup_that_was_completed() {
         let dir = tempfile::tempdir().unwrap();
-        let record = SafetyRecord { backup_id: "a".into(), location: Some("offsite".into()), sha256: None };
+        let record =
+            SafetyRecord { backup_id: "a".into(), location: Some("offsite".into()), sha256: None, encrypted: true };
         record.write(dir.path()).unwrap();
         assert_eq!(SafetyRecord::read(dir.path()), None);
         std::fs::write(dir.path().join(SAFETY_ID), "a").unwrap();

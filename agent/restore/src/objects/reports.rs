@@ -147,9 +147,10 @@ fn told(
         outage_seconds: standing.outage_seconds.and_then(|seconds| i64::try_from(seconds).ok()),
         time: Some(Time(time)),
         spec: read_request(directory).ok().flatten(),
-        safety_backup: SafetyRecord::read(directory.root()).map(|SafetyRecord { backup_id, location, sha256: _ }| {
+        safety_backup: SafetyRecord::read(directory.root()).map(|record| {
+            let SafetyRecord { backup_id, location, sha256: _, encrypted } = record;
             let replaced_cluster = (order.cluster != order.backup.cluster).then(|| order.cluster.clone());
-            SafetyBackupReference { backup_id, location, replaced_cluster, node_name: order.author.clone() }
+            SafetyBackupReference { backup_id, location, encrypted, replaced_cluster, node_name: order.author.clone() }
         }),
     }
 }

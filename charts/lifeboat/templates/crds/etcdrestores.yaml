@@ -1179,6 +1179,9 @@ spec:
                     description: Its backupId.
                     maxLength: 64
                     type: string
+                  encrypted:
+                    description: Whether an undo needs an age identity.
+                    type: boolean
                   location:
                     description: Name of the location that stores it; absent if version 0.2 or older took it.
                     maxLength: 253
