@@ -4,7 +4,7 @@ use anyhow::Result;
 
 use super::killed::{moments, owned};
 use super::writers::ClientWriters;
-use super::{MEMBER_NEW, RestoreMatrix, RestoreOutcome, SHORTEST};
+use super::{MEMBER_NEW, RestoreMatrix, RestoreOutcome};
 
 /// Before the new etcd runs: everything is stopped, and all data exchanged.
 pub const START_ALONE: &str = "Before(StartAlone { clients: Loopback })";
@@ -15,6 +15,8 @@ pub const CALLED_OFF: [&str; 7] =
     ["Before(Stage)", "Before(SaveManifests)", "Before(Hold)", "Before(StopEtcd)", MEMBER_NEW, START_ALONE, IN_DOUBT];
 /// Effects on the way back, in their order.
 const BACK: [&str; 4] = ["StopEtcd", "Exchange { tree: Member, to: Old }", "StartAll", "DiscardStaging"];
+/// No row waits for the staging timeout, and on a busy machine the nodes need more than a minute to join.
+const TIMEOUTS: [&str; 4] = ["--stage-seconds", "240", "--outage-seconds", "60"];
 const FAULT: &str = "cancelled while another master's executor is dead";
 
 impl RestoreMatrix<'_> {
@@ -48,7 +50,7 @@ impl RestoreMatrix<'_> {
         let before = self.before().await?;
         let all = self.all();
         let second = all[1];
-        let ordered = self.order_killed(moment, &SHORTEST).await?;
+        let ordered = self.order_killed(moment, &TIMEOUTS).await?;
         if moment == IN_DOUBT {
             self.restores.wait_in_doubt(second, &ordered.id).await?;
         }
