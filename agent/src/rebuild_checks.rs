@@ -8,7 +8,7 @@ use lifeboat_crds::NodeName;
 use lifeboat_crds::cluster_check::{ClusterCheck, ClusterCheckName, ClusterCheckResult};
 use lifeboat_decisions::cluster_checks::observed::ObservedCluster;
 use lifeboat_master::host::files::{HostOptions, read_host};
-use lifeboat_master::kubeadm::master::kubeconfig_path;
+use lifeboat_master::kubeadm::master::most_privileged_kubeconfig;
 use lifeboat_rebuild::{RebuildArguments, RebuildError, run_rebuild};
 use tokio_util::sync::CancellationToken;
 
@@ -30,11 +30,7 @@ pub async fn rebuild_and_check(
     let Some(node) = run_rebuild(arguments, out, cancel).await? else { return Ok(()) };
     let host = HostOptions::default();
     let mut access = NodeAccess::new(&node, &host.root, &read_host(&host).discovery);
-    // admin.conf depends on a binding that the cluster may lack.
-    let super_admin = kubeconfig_path("super-admin");
-    if super_admin.exists() {
-        access.kubeconfig = super_admin;
-    }
+    access.kubeconfig = most_privileged_kubeconfig();
     let location = match arguments.backup_target() {
         Some((location, state_dir)) => probe_location(&NodeName(node.clone()), Some(state_dir), location, cancel).await,
         None => None,

@@ -12,7 +12,7 @@ use lifeboat_decisions::screen::printable;
 use lifeboat_master::data_volume::layout::PRIVATE;
 use lifeboat_master::host::crashsafe;
 use lifeboat_master::kubeadm::kubelet_binding::{BINDING, ROLE, USER};
-use lifeboat_master::kubeadm::master::kubeconfig_path;
+use lifeboat_master::kubeadm::master::most_privileged_kubeconfig;
 use lifeboat_process::api_error::describe_api_error;
 use lifeboat_restore::kubelet_access::create_kubelet_binding;
 use serde_json::json;
@@ -35,9 +35,7 @@ impl From<kube::Error> for RebuildError {
 
 /// An administrator's client, once the API server is ready.
 pub async fn connect(api_server: SocketAddr, directory: &RebuildDirectory) -> Result<Client, RebuildError> {
-    // admin.conf depends on a binding that the cluster may lack. kubeadm before 1.29 writes no other.
-    let admin =
-        Some(kubeconfig_path("super-admin")).filter(|path| path.exists()).unwrap_or_else(|| kubeconfig_path("admin"));
+    let admin = most_privileged_kubeconfig();
     let local = directory.kubeconfig();
     let kubeconfig = std::fs::read_to_string(&admin).map_err(RebuildError::unreadable(&admin))?;
     crashsafe::replace_file(&local, with_server(&kubeconfig, &api_server.to_string())?.as_bytes(), PRIVATE)?;

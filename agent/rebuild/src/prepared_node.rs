@@ -7,6 +7,7 @@ use std::path::Path;
 use lifeboat_master::host::encoding::decode_text;
 use lifeboat_master::host::files::HostRoot;
 use lifeboat_master::host::kubelet;
+use lifeboat_master::kubeadm::kubelet_binding;
 use lifeboat_master::kubeadm::master::KubeadmMaster;
 use lifeboat_master::kubeadm::stored::{KUBEADM_CONFIG, KUBELET_CONFIG, ROOT_CA, StoredNode};
 
@@ -190,7 +191,7 @@ impl RebuildSurvey<'_> {
             let reason = "created, because newer kubeadm needs it for logs, exec and port-forward".to_owned();
             details
                 .changes
-                .extend(PlannedChange::new("ClusterRoleBinding kubeadm:apiserver-kubelet-client", vec![reason]));
+                .extend(PlannedChange::new(format!("ClusterRoleBinding {}", kubelet_binding::BINDING), vec![reason]));
         }
         Ok(RebuildPlan {
             backup: self.archive.as_ref().map(SourceArchive::describe),

@@ -176,7 +176,7 @@ impl MemberKeeper {
         let free = free_bytes(data_dir.as_deref(), &self.spool_dir);
         let comparison = self.comparison.get();
         let held = self.guard.held().ok().flatten();
-        let access = NodeAccess::new(self.node.as_str(), &self.host.root, &discovery);
+        let access = || NodeAccess::new(self.node.as_str(), &self.host.root, &discovery);
         let cluster_checks = checker.report(last_restore.as_ref(), access);
         let facts = collect_facts(&MemberFactsInput {
             discovery: &discovery,

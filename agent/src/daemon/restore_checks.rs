@@ -31,7 +31,11 @@ impl RestoreChecker {
     }
 
     /// Starts the checks if `last` is a new and recent restore, and returns the latest results for it.
-    pub fn report(&mut self, last: Option<&LastRestore>, access: NodeAccess) -> Option<ClusterCheckReport> {
+    pub fn report(
+        &mut self,
+        last: Option<&LastRestore>,
+        access: impl FnOnce() -> NodeAccess,
+    ) -> Option<ClusterCheckReport> {
         let last = last.filter(|last| last.outcome == LastRestore::RESTORED)?;
         let ended = last.time.as_ref()?.0;
         if Timestamp::now().duration_since(ended) >= CHECKED_FOR {
@@ -43,7 +47,8 @@ impl RestoreChecker {
             // Dropping the old set aborts the checks of the restore before.
             (self.task, self.reports) = (JoinSet::new(), reports);
             let (client, namespace) = (self.client.clone(), self.namespace.clone());
-            let checks = RepeatedChecks { access, client, namespace, restore_id: last.restore_id.clone(), ended };
+            let checks =
+                RepeatedChecks { access: access(), client, namespace, restore_id: last.restore_id.clone(), ended };
             self.task.spawn(checks.run(sender));
         }
         self.reports.borrow().clone()

@@ -121,3 +121,9 @@ impl KubeadmMaster {
 pub fn kubeconfig_path(name: &str) -> PathBuf {
     format!("/etc/kubernetes/{name}.conf").into()
 }
+
+/// Prefers `super-admin.conf`, because `admin.conf` depends on a binding that the cluster may lack. kubeadm before 1.29
+/// writes only the latter.
+pub fn most_privileged_kubeconfig() -> PathBuf {
+    Some(kubeconfig_path("super-admin")).filter(|path| path.exists()).unwrap_or_else(|| kubeconfig_path("admin"))
+}

@@ -38,7 +38,6 @@ pub fn read_replaced_settings(node: &LocalMaster, restore: &str) -> Result<Repla
 /// The database, and when it was last written.
 fn find_old_database(place: &EtcdDirectories, restore: &str) -> Result<Option<(Timestamp, PathBuf)>, HostRestoreError> {
     let written = |path: &Path| Timestamp::try_from(path.metadata().ok()?.modified().ok()?).ok();
-    let ended = find_ended_changes(place)?.into_iter().filter(|(id, _)| id == restore);
-    let databases = ended.map(|(_, area)| database_in(&area.old()));
-    Ok(databases.filter_map(|path| Some((written(&path)?, path))).max())
+    let area = find_ended_changes(place)?.into_iter().find(|(id, _)| id == restore);
+    Ok(area.map(|(_, area)| database_in(&area.old())).and_then(|path| Some((written(&path)?, path))))
 }

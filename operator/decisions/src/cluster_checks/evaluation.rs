@@ -172,10 +172,8 @@ fn nodes(nodes: &[ObservedNode], times: &CheckTimes) -> Evaluation {
             false => Evaluation::new(NotChecked, "no node has a lease, so it is unknown whether kubelets report"),
         };
     }
-    // A running kubelet may become Ready, and one that was Ready in the backup may reconnect. A node that was already
-    // down then is not waited for.
-    let may_reconnect = |node: &&ObservedNode| node.not_ready.is_none() && node.lease != LeaseState::Missing;
-    let may_change = has_leases && !unready.is_empty() || silent.iter().any(may_reconnect);
+    // A running kubelet may become Ready.
+    let may_change = has_leases && !unready.is_empty() || silent.iter().any(|node| may_reconnect(node));
     let (mut messages, mut fixes) = (Vec::new(), Vec::new());
     if !unready.is_empty() {
         messages.push(format!("not Ready: {}", listed(unready)));
@@ -188,6 +186,11 @@ fn nodes(nodes: &[ObservedNode], times: &CheckTimes) -> Evaluation {
     }
     let result = if may_change { times.pending_or(Failed) } else { Failed };
     Evaluation::new(result, messages.join("; ")).with_fix(fixes.join(" "))
+}
+
+/// A node that was already down when the backup was taken is not waited for.
+fn may_reconnect(node: &ObservedNode) -> bool {
+    node.not_ready.is_none() && node.lease != LeaseState::Missing
 }
 
 fn kubelet_access(answers: &[(String, KubeletAnswer)], nodes: &[ObservedNode], times: &CheckTimes) -> Evaluation {
@@ -215,8 +218,8 @@ fn kubelet_access(answers: &[(String, KubeletAnswer)], nodes: &[ObservedNode], t
             Evaluation::new(times.pending_or(Failed), message).with_fix(KUBELET_FIX)
         }
         None => {
-            let may_report = |node: &ObservedNode| node.not_ready.is_none() && node.lease != LeaseState::Missing;
-            let is_awaited = answers.iter().any(|(name, _)| nodes.iter().any(|it| it.name == *name && may_report(it)));
+            let is_awaited =
+                answers.iter().any(|(name, _)| nodes.iter().any(|it| it.name == *name && may_reconnect(it)));
             let result = if is_awaited { times.pending_or(NotChecked) } else { NotChecked };
             Evaluation::new(result, "no kubelet is known to be running")
         }
