@@ -22,7 +22,7 @@ use lifeboat_master::kubeadm::master::kubeconfig_path;
 use lifeboat_process::connection::read_config;
 use lifeboat_recovery::cluster_probe::{ClusterProbe, client_at};
 use lifeboat_recovery::failure::with_causes;
-use lifeboat_restore::cluster::safety::find_refusal_of_location;
+use lifeboat_restore::cluster::safety::{BackupPurpose, find_refusal_of_location};
 use lifeboat_restore::cluster::sealing::check_store_can_coordinate;
 use lifeboat_restore::host_restores::restore_host::RestoreHost;
 use lifeboat_restore::kubelet_access::restore_kubelet_access;
@@ -189,7 +189,9 @@ pub async fn probe_location(
         };
         let store = archives.store.as_ref();
         let refusal = match state_dir {
-            Some(state_dir) => find_refusal_of_location(state_dir, (&object, store), &archives.cluster).await,
+            Some(state_dir) => {
+                find_refusal_of_location(state_dir, (&object, store), &archives.cluster, BackupPurpose::Manual).await
+            }
             None => None,
         };
         match refusal {

@@ -29,7 +29,7 @@ use lifeboat_restore::cluster::order::{OrderInput, first_revision};
 use lifeboat_restore::cluster::plan::{
     HostAcknowledgements, NAMESPACE, approved_request, cluster_of, decide_safety, plan_restore,
 };
-use lifeboat_restore::cluster::safety::{find_refusal_of_etcd, find_refusal_of_location};
+use lifeboat_restore::cluster::safety::{BackupPurpose, find_refusal_of_etcd, find_refusal_of_location};
 use lifeboat_restore::cluster::sealing::{check_can_take_part, check_peer_url, check_store_can_coordinate, seal_here};
 use lifeboat_restore::contents::not_inspected;
 use lifeboat_restore::host_restores::HostRestoreError;
@@ -346,7 +346,13 @@ async fn find_safety_refusal(
         return Ok(refused);
     }
     let location = arguments.place.read_location_file()?.location();
-    Ok(find_refusal_of_location(&site.node.state_dir, (&location, shelf.store.as_ref()), &shelf.cluster).await)
+    Ok(find_refusal_of_location(
+        &site.node.state_dir,
+        (&location, shelf.store.as_ref()),
+        &shelf.cluster,
+        BackupPurpose::Safety,
+    )
+    .await)
 }
 
 /// A master takes part in one restore at a time: an order that it would not seal must not be written, for it would keep

@@ -25,12 +25,21 @@ use crate::host_restores::restore_host::RestoreHost;
 /// Within which etcd begins to send its snapshot, or refuses.
 const BEGINS_WITHIN: Duration = Duration::from_secs(10);
 
-/// Why the location would not take this master's backup, in words; nothing where it would, or where that cannot be
-/// known.
+/// Which backup a location is asked to take.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BackupPurpose {
+    /// Of `lifeboat backup create`, which uses the recipients of its file unless a restore has caused a hold.
+    Manual,
+    /// Of a restore, which never uses a recipient that had been removed.
+    Safety,
+}
+
+/// Why the location would refuse this node's backup. `None` if it would accept it, or if that cannot be known.
 pub async fn find_refusal_of_location(
     state_dir: &Path,
     (location, store): (&EtcdBackupLocation, &dyn ObjectStore),
     cluster: &str,
+    purpose: BackupPurpose,
 ) -> Option<String> {
     let spec = &location.spec;
     if spec.access_mode == AccessMode::ReadOnly {
@@ -48,7 +57,7 @@ pub async fn find_refusal_of_location(
     match ownership.check().await {
         // One that nobody owns is claimed by the backup itself.
         Err(OwnershipError::Unclaimed { .. }) => None,
-        Ok(()) => find_reverted_encryption(state_dir, location, ownership).await,
+        Ok(()) => find_reverted_encryption(state_dir, location, ownership, purpose).await,
         Err(OwnershipError::OwnedByAnother(others)) if others.owner.uid == cluster => Some(format!(
             "the location belongs to other masters of this cluster, according to {}. Start the restore on one of \
              those, or make this master an owner with `lifeboat backup create --location FILE --join-owners`, which \
@@ -64,10 +73,13 @@ async fn find_reverted_encryption(
     state_dir: &Path,
     location: &EtcdBackupLocation,
     ownership: OwnershipChecker<'_>,
+    purpose: BackupPurpose,
 ) -> Option<String> {
     let keys = KeyDirectory::below(state_dir).read().unwrap_or_default().keys;
     let record = SettingsFile { ownership, keys: &keys }.fetch().await.ok()??;
-    match encryption_in_force(record.encryption.get(location.metadata.name.as_ref()?)?, location) {
+    let recorded = record.encryption.get(location.metadata.name.as_ref()?);
+    let recorded = recorded.filter(|recorded| recorded.hold.is_some() || purpose == BackupPurpose::Safety)?;
+    match encryption_in_force(recorded, location) {
         EncryptionInForce::AsConfigured | EncryptionInForce::Earlier(_) => None,
         EncryptionInForce::Blocked(_) => Some(
             "its spec.encryption names a recipient that had been removed, and there is no other recipient to use. Set \

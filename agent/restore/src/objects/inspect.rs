@@ -26,7 +26,7 @@ use super::{PlannedRequest, RestoreAgent, RestoreTaskError};
 use crate::cluster::findings::{
     InspectionFacts, RequestForm, plan_findings, plan_report, refused_safety, with_inspection,
 };
-use crate::cluster::safety::{find_refusal_of_etcd, find_refusal_of_location};
+use crate::cluster::safety::{BackupPurpose, find_refusal_of_etcd, find_refusal_of_location};
 use crate::contents::fetched_snapshot::FetchedSnapshot;
 use crate::contents::{InspectionRequest, inspect_backup, not_inspected};
 use crate::host_restores::HostRestoreError;
@@ -126,7 +126,13 @@ impl RestoreAgent {
             Some(words) => words,
             None => {
                 let store = self.opener.open(&meeting.spec).await.ok()?;
-                find_refusal_of_location(&site.node.state_dir, (meeting, store.as_ref()), &self.cluster_uid).await?
+                find_refusal_of_location(
+                    &site.node.state_dir,
+                    (meeting, store.as_ref()),
+                    &self.cluster_uid,
+                    BackupPurpose::Safety,
+                )
+                .await?
             }
         };
         refused_safety(wanted, self.node.as_str(), &words, RequestForm::Object)
