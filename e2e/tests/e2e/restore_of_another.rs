@@ -103,6 +103,30 @@ async fn a_restore_of_another_cluster_is_undone() -> Result<()> {
 }
 
 #[tokio::test]
+async fn a_restore_of_another_cluster_is_undone_on_a_node() -> Result<()> {
+    let mut cluster = TestCluster::start(ClusterSetup::restorable("undo-other-node", 1)).await?;
+    let (own, _) = restore_the_other(&mut cluster).await?;
+    let undo = async |more: &[&str]| {
+        let mut command = cluster.bed.nodes()[0].command("/opt/lifeboat/bin/lifeboat");
+        let output = command.args(["restore", "undo", "--latest", "--location", LOCATION]).args(more).output().await?;
+        println!("{}", String::from_utf8_lossy(&output.stderr));
+        anyhow::Ok((output.status.code(), output.stdout))
+    };
+    let (code, blocked) = undo(&["-o", "json"]).await?;
+    let blockers = serde_json::from_slice::<Value>(&blocked)?["blockers"].to_string();
+    ensure!(
+        code == Some(4) && blockers.contains("OtherCluster: ") && blockers.contains("--without-data"),
+        "{blockers}"
+    );
+
+    let plan: Value = serde_json::from_slice(&undo(&["--without-data", "-o", "json"]).await?.1)?;
+    let (code, _) = undo(&["--without-data", "--approve", plan["approvalCode"].as_str().context("no code")?]).await?;
+    ensure!(code == Some(0), "{plan:#}");
+    ensure!(cluster.cluster_uid().await? == own && cluster.markers().await? == ["after"]);
+    cluster.shutdown().await
+}
+
+#[tokio::test]
 async fn a_backup_of_another_cluster_is_restored_where_allowed_and_its_archives_are_taken_over_first() -> Result<()> {
     let mut cluster = TestCluster::start(ClusterSetup::restorable("of-another", 1)).await?;
     let (_, other) = restore_the_other(&mut cluster).await?;

@@ -92,7 +92,7 @@ pub fn plan_restore(
         request,
         report: &with_inspection(plan_report(manifest, location, (live, members), findings, now), inspection),
         members: &seen,
-        planner: PlanAuthor::Master { lost_quorum_acknowledged: said.lost_quorum },
+        planner: PlanAuthor::Master { lost_quorum_acknowledged: said.lost_quorum, is_undo: manifest.is_safety() },
         now,
     });
     // Nobody tells those of the others; masters of one cluster run the same.
@@ -171,9 +171,14 @@ fn data_findings(facts: &HostPlanFacts, cluster: &ManifestCluster, said: &HostAc
         );
     }
     if !cluster_uids.is_empty() && !cluster_uids.contains(&cluster.uid) {
+        // `restore undo` asks for the cluster that was here before another cluster's backup was restored.
+        let advice = if said.cluster.as_ref() == Some(&cluster.uid) {
+            "To replace that data, pass --without-data. The restore then takes no safety backup and cannot be rolled back"
+        } else {
+            "If this master's disk was wiped and its etcd has started a new cluster since, pass --without-data"
+        };
         let words = format!(
-            "the backup is of cluster {}, but this master's data is of cluster {}. If this master's disk was wiped \
-             and its etcd has started a new cluster since, pass --without-data",
+            "the backup is of cluster {}, but this master's data is of cluster {}. {advice}",
             cluster.uid,
             cluster_uids.join(", ")
         );

@@ -81,6 +81,8 @@ async fn restore_start_is_blocked_by_every_configuration_that_cannot_read_the_ba
     restores.start(node, &["--approve", stale_code]).await?.refused(&[])?;
     let allowed = plan(0, &["--allow-unreadable-data"]).await?;
     ensure!(findings(&allowed["warnings"], "AllowedUnreadableData").len() == 1, "{allowed:#}");
+    let skipped = plan(0, &["--skip-inspection"]).await?;
+    ensure!(findings(&skipped["warnings"], "NotCompared").join("\n").contains("--skip-inspection"), "{skipped:#}");
 
     let manifest = std::fs::read_to_string(node.path(API_SERVER_MANIFEST))?;
     std::fs::write(node.path(API_SERVER_MANIFEST), manifest.replace(&format!("    - {ENCRYPTION_FLAG}\n"), ""))?;

@@ -137,6 +137,20 @@ async fn one_command_reapplies_the_settings_after_a_restore() -> Result<()> {
     cluster.shutdown().await
 }
 
+/// After an undo, `restore reapply` would write the settings that the undone restore had brought back.
+#[tokio::test]
+async fn the_plan_of_an_undo_on_a_node_does_not_suggest_reapply() -> Result<()> {
+    let mut cluster = start_cluster("plan-undo", 1).await?;
+    back_up_and_change_settings(&mut cluster).await?;
+    restore_old(&mut cluster).await?;
+    let undo = "lifeboat restore undo --latest --location /var/lib/lifeboat/locations/bucket/location.yaml -o json";
+    let node = &cluster.bed.nodes()[0];
+    let plan = eventually("the plan", LIMIT, async || shell(node, undo).await?.done()?.json().map(Some)).await?;
+    ensure!(plan["revertedSettings"].as_array().is_some_and(|settings| !settings.is_empty()), "{plan:#}");
+    ensure!(findings(&plan["warnings"], "SettingsReverted").is_empty(), "{plan:#}");
+    cluster.shutdown().await
+}
+
 #[tokio::test]
 async fn a_plan_after_a_restore_counts_revisions_without_the_bump() -> Result<()> {
     let mut cluster = start_cluster("plan-bump", 1).await?;

@@ -48,6 +48,8 @@ pub enum PlanAuthor<'o> {
     Master {
         /// The masters called lost may be a quorum.
         lost_quorum_acknowledged: bool,
+        /// The backup is a safety backup. The settings that it replaces are those that the undone restore reverted.
+        is_undo: bool,
     },
 }
 
@@ -99,9 +101,9 @@ pub(super) fn collect_findings(grounds: &PlanInput<'_>, masters: &RestorePartici
             all.extend(workers_by_hand(request, observed));
             all.extend(taking_part.iter().flat_map(|master| out_of_reach(master, grounds)));
         }
-        PlanAuthor::Master { lost_quorum_acknowledged } => {
+        PlanAuthor::Master { lost_quorum_acknowledged, is_undo } => {
             all.extend(lost_quorum.filter(|_| !lost_quorum_acknowledged));
-            all.extend(settings_finding(&report.reverted_settings, "lifeboat restore reapply"));
+            all.extend(settings_finding(&report.reverted_settings, "lifeboat restore reapply").filter(|_| !is_undo));
             all.push(unknown(taking_part));
         }
     }
