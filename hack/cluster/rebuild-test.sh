@@ -185,14 +185,21 @@ released_program() {
   refused "/etc/kubernetes/api/audit.yaml" at new-3 "$rebuild $from_store --pki pki"
   at new-3 "install -D -t /etc/kubernetes/api api/audit.yaml && sed 's/secret: \"..../secret: \"AAAA/' api/encryption.yaml > wrong.yaml"
   refused "no such key, or a different one" at new-3 "$rebuild $from_store --pki pki --encryption-provider-config wrong.yaml"
+  at new-3 "$rebuild $from_store --pki pki --encryption-provider-config wrong.yaml --allow-unreadable-data" > /dev/null ||
+    fail "no plan with --allow-unreadable-data"
   at new-3 "$rebuild $from_store $from_files" > /dev/null || fail "no plan with --pki"
 }
 
-# One master, from that archive's snapshot as a file.
+# One master, from that archive's snapshot as a file. Its network plugin is missing at first.
 from_a_file() {
+  local plugin=/etc/cni/net.d/10-pods.conflist
   at new-3 "./lifeboat backup fetch latest $from_store --file etcd.db" > /dev/null
   at new-3 "kubeadm init phase certs all --cert-dir /root/other --kubernetes-version $(kubernetes_version)" > /dev/null
   refused "not the CA of the cluster" at new-3 "$rebuild --file etcd.db ${from_files/pki pki/pki other}"
+  at new-3 "mv $plugin plugin"
+  refused "NetworkPluginNotReady" at new-3 "$rebuild --file etcd.db $from_files --approve"
+  # containerd notices a file that is written, but not one that is moved into the directory.
+  at new-3 "cat plugin > $plugin"
   at new-3 "$rebuild --file etcd.db $from_files --approve" > /dev/null || fail "no master from a file"
   at $worker "systemctl restart kubelet"
   is_back new-3
