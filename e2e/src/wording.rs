@@ -42,3 +42,13 @@ pub fn assert_wording_with(name: &str, message: &str, filters: &[(&str, &str)]) 
     }
     settings.bind(|| insta::assert_snapshot!(name, message.trim()));
 }
+
+/// The first `count` parts of a message whose parts are separated by colons, without the variable cause after them.
+pub fn leading_parts(message: &str, count: usize) -> String {
+    message.split(": ").take(count).collect::<Vec<_>>().join(": ")
+}
+
+/// The last line of an output that is not empty.
+pub fn last_line(output: &str) -> &str {
+    output.trim_end().lines().last().unwrap_or_default()
+}

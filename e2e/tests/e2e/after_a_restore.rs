@@ -14,7 +14,9 @@ use lifeboat_e2e::pages::commands;
 use lifeboat_e2e::plugin_user::PluginUser;
 use lifeboat_e2e::requests::{approve, reason, restore};
 use lifeboat_e2e::restores::HostRestores;
+use lifeboat_e2e::steps::{message, text};
 use lifeboat_e2e::wait::eventually;
+use lifeboat_e2e::wording::{assert_wording, leading_parts};
 use lifeboat_testbed::{Signal, Testbed, TestbedOptions};
 use serde_json::{Value, json};
 use tokio::io::AsyncWriteExt;
@@ -159,8 +161,9 @@ async fn secrets_that_cannot_be_decrypted_fail_the_checks_until_the_key_is_back(
     start_restore(&mut cluster, true).await?;
     let node = &cluster.bed.nodes()[0];
     eventually("the restore to commit", LIMIT, async || {
-        let status = node.command(LIFEBOAT).args(["restore", "status"]).output().await?;
-        anyhow::Ok(String::from_utf8_lossy(&status.stdout).contains(": committed").then_some(()))
+        let status = node.command(LIFEBOAT).args(["restore", "status", "-o", "json"]).output().await?;
+        let restores: Vec<Value> = serde_json::from_slice(&status.stdout)?;
+        anyhow::Ok(restores.iter().any(|restore| text(restore, "/phase").starts_with("committed")).then_some(()))
     })
     .await?;
     write_encryption_key(&cluster.bed, "b")?;
@@ -174,7 +177,11 @@ async fn secrets_that_cannot_be_decrypted_fail_the_checks_until_the_key_is_back(
     }
     let watched = watch(&mut cluster).await?;
     ensure!(last_lines(&watched.out).contains(check(&restored, "Secrets")["fix"].as_str().context("no fix")?));
-    run(&mut cluster, "kubectl lifeboat status").await?.ended(1, &["Secrets: after the last restore"])?;
+    let status = run(&mut cluster, "kubectl lifeboat status -o json").await?.ended(1, &[])?.json()?;
+    let mut checks = status["checks"].as_array().context("no checks")?.iter();
+    let secrets = checks.find(|it| it["area"] == "cluster" && text(it, "/finding").starts_with("Secrets"));
+    let secrets = secrets.filter(|it| it["verdict"] == "notWell").with_context(|| format!("{status:#}"))?;
+    assert_wording("status_check_after_restore", &leading_parts(text(secrets, "/finding"), 2));
 
     write_encryption_key(&cluster.bed, "a")?;
     restart_api_server(&cluster.bed).await?;
@@ -204,15 +211,22 @@ async fn a_restore_is_undone_by_the_printed_command() -> Result<()> {
     terminal.envs(environment.as_std().get_envs().filter_map(|(name, value)| Some((name, value?))));
     terminal.env("SHELL", "/bin/sh").args(["--quiet", "--return", "--command", undo, "/dev/null"]).kill_on_drop(true);
     let undoing = run_with_input(&mut cluster, terminal, "undo-back\n").await?;
-    let undoing = undoing.ended(0, &["Restore undo-back: etcd was restored"])?;
+    let undoing = undoing.ended(0, &["undo-back"])?;
     ensure!(!undoing.out.contains("restore reapply"), "it would bring back the settings that were just undone");
 
     ensure!(has_newer_config_map(&cluster).await?);
+    let undo_back = wait_for_condition(&mut cluster, "etcdr", "undo-back", "Complete").await?;
+    ensure!(reason(&undo_back, "Ready") == "Restored", "{undo_back:#}");
+    // Only the start of the outcome, because the terminal wraps the rest.
+    let outcome: String = message(&undo_back, "Complete").chars().take(16).collect();
+    ensure!(!outcome.is_empty() && undoing.out.contains(&outcome), "{outcome:?} is not in: {}", undoing.out);
     let undone = wait_for_condition(&mut cluster, "etcdr", "back", "Undone").await?;
     ensure!(undone["status"]["phase"] == "Undone" && undone["status"]["step"].is_null(), "{undone:#}");
     ensure!(is_condition(&undone, "Complete", "True"), "{undone:#}");
     ensure!(undone["status"]["restoreId"] == restored["status"]["restoreId"], "{undone:#}");
-    run(&mut cluster, undo).await?.ended(1, &["undone already"])?;
+    let undone_by = message(&undone, "Undone");
+    ensure!(!undone_by.is_empty(), "{undone:#}");
+    run(&mut cluster, undo).await?.ended(1, &[undone_by])?;
     cluster.shutdown().await
 }
 
@@ -262,7 +276,7 @@ async fn a_restore_on_a_node_is_undone_by_the_printed_command() -> Result<()> {
     plan_and_approve(&masters, &undo).await?;
     ensure!(masters.created().await? == ["newer"]);
     let unknown = [&["restore", "undo", "0123456789abcdef0123"], &undo[3..]].concat();
-    masters.run(&masters.nodes()[0], &unknown).await?.refused(&["no restore 0123456789abcdef0123"])?;
+    masters.run(&masters.nodes()[0], &unknown).await?.refused(&["0123456789abcdef0123", "lifeboat restore status"])?;
     masters.bed.shutdown().await
 }
 

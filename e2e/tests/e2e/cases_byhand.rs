@@ -145,10 +145,10 @@ async fn a_backup_to_a_slow_disk_obeys_its_timeout_and_signals_and_leaves_no_fil
     };
     let backup = format!("{LIFEBOAT} etcd backup --file /root/slow/etcd.db");
     let late = run(format!("{backup} --transfer-seconds 4")).await?;
-    late.ended(1, &["did not finish within 4 s", "--transfer-seconds"])?;
+    late.ended(1, &[" 4 s", "--transfer-seconds"])?;
     for signal in ["INT", "TERM"] {
         let stopped = run(format!("timeout --kill-after 30 --signal {signal} 4 {backup}")).await?;
-        stopped.ended(124, &["stopped; no file was made"])?;
+        stopped.ended(124, &[])?.with_error("backup-file-interrupted")?;
     }
     drop(disk);
     case.0.bed.shutdown().await
@@ -202,18 +202,18 @@ async fn location_files_are_understood_as_people_write_them_or_refused_with_advi
     let list = json!({"apiVersion": "v1", "kind": "List", "items": [item("prod"), item("test")]});
     case.write("/root/list.json", &list.to_string())?;
     for file in ["all.yaml", "list.json"] {
-        case.lifeboat(&format!("backup list --location {file}"))
-            .await?
-            .refused(&["pass --name with one of prod, test"])?;
+        case.lifeboat(&format!("backup list --location {file}")).await?.refused(&["--name", "prod, test"])?;
     }
-    case.lifeboat("backup list --location tab.yaml").await?.refused(&["indented with a tab"])?;
+    case.lifeboat("backup list --location tab.yaml").await?.refused_as("location-file-with-tab")?;
     case.lifeboat("backup create --quiet --location all.yaml --name prod").await?.done()?;
     let listed = case.lifeboat("backup list --location one.yaml -o json").await?.done()?.json()?;
     ensure!(listed.as_array().is_some_and(|listed| listed.len() == 1), "{listed}");
-    case.lifeboat("backup list --location forgotten.yaml").await?.refused(&["but prod/ below it does"])?;
-    case.lifeboat("backup create --location blank.yaml")
-        .await?
-        .refused(&["with a space at its end: write \"demo\""])?;
+    case.lifeboat("backup list --location forgotten.yaml").await?.refused(&["prod/", "subPath"])?;
+    case.lifeboat("backup create --location blank.yaml").await?.refused(&[
+        "spec.directory.subPath",
+        "\"demo \"",
+        "\"demo\"",
+    ])?;
     case.0.bed.shutdown().await
 }
 

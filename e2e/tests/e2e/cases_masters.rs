@@ -2,6 +2,7 @@
 //! beside it. A restore of all puts them back, or it is refused before anything stops.
 
 use crate::restore_matrix::manifests;
+use crate::restore_plan::findings;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -59,7 +60,8 @@ async fn go_back(restore: &HostRestores<'_>) -> Result<()> {
     let events: Vec<_> = masters.nodes().iter().map(|node| node.pod_pid("etcd-events")).collect();
     ensure!(events.iter().all(Option::is_some), "{events:?}");
     let OrderedRestore { plan, id, .. } = restore.order_on_all(&[]).await?;
-    ensure!(plan["warnings"].to_string().contains("etcd-events.yaml runs another etcd"), "{plan:#}");
+    let warnings = findings(&plan["warnings"], "NotCompared");
+    ensure!(warnings.iter().any(|warning| warning.contains("etcd-events.yaml")), "{plan:#}");
     println!("restored, the API was away for {} s", restore.see_ended(&id, "Committed").await?);
     ensure!(masters.see_equal().await? != cluster, "the old cluster still runs");
     masters.bed.api_ready(SERVES).await?;
@@ -79,7 +81,7 @@ async fn a_restore_is_refused_if_etcd_does_not_listen_where_the_api_server_conne
     let restore = HostRestores::back_up(&masters).await?;
     by_ipv6_loopback(node).await?;
     change(node, "etcd", |text| text.replace("https://[::1]:2379,", "")).await?;
-    restore.start(node, &[]).await?.refused(&["add it to --listen-client-urls"])?;
+    restore.start(node, &[]).await?.refused(&["127.0.0.1", "--listen-client-urls"])?;
     masters.bed.shutdown().await
 }
 
@@ -102,7 +104,7 @@ async fn manifests_of_rke2_or_with_force_new_cluster_are_refused() -> Result<()>
     refusal.refused(&["rke2 server --cluster-reset"])?;
     copy_manifest_with(node, "/root/rescued", "--force-new-cluster")?;
     let refusal = masters.run(node, &["etcd", "validate", "--manifest-dir", "/root/rescued"]).await?;
-    refusal.refused(&["leaves any other members", "Remove that setting"])?;
+    refusal.refused(&["force-new-cluster"])?.with_error("validate-force-new-cluster")?;
     masters.bed.shutdown().await
 }
 

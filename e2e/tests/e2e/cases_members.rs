@@ -2,6 +2,7 @@
 //! users, a member that leaves while another one is away.
 
 use crate::restore_matrix::states;
+use crate::restore_plan::findings;
 
 use std::path::Path;
 use std::time::Duration;
@@ -9,6 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use lifeboat_e2e::masters::{BuildKind, LIFEBOAT, TestMasters, etcd_only, with_api};
 use lifeboat_e2e::restores::{HostRestores, LOCATION, OrderedRestore};
+use lifeboat_e2e::steps::{assert_message, line_naming, text};
 use lifeboat_e2e::wait::eventually;
 use lifeboat_testbed::{EtcdLine, TestbedOptions};
 use serde_json::Value;
@@ -33,12 +35,18 @@ async fn see_writable(masters: &TestMasters) -> Result<()> {
     masters.create("after").await.context("etcd takes no write")
 }
 
+/// The one warning of a plan about the alarm CORRUPT.
+fn alarm_warning(plan: &serde_json::Value) -> Result<String> {
+    let warnings = findings(&plan["warnings"], "NotCompared").join("\n");
+    line_naming(&warnings, "CORRUPT").map(str::to_owned)
+}
+
 #[tokio::test]
 async fn the_plan_warns_of_a_backup_from_the_member_that_etcd_doubts() -> Result<()> {
     let masters = start(with_api("corrupt-source", 3, EtcdLine::V3_5)?).await?;
     let doubted = while_first_is_doubted(&masters, HostRestores::back_up(&masters)).await?;
     let plan = doubted.start(&masters.nodes()[0], &["-o", "json"]).await?.done()?.json()?;
-    ensure!(plan["warnings"].to_string().contains("its data may be wrong"), "{plan:#}");
+    assert_message("plan_backup_of_corrupt_member", &alarm_warning(&plan)?);
     masters.bed.shutdown().await
 }
 
@@ -48,19 +56,21 @@ async fn a_restore_of_all_nodes_clears_the_alarm_corrupt() -> Result<()> {
     let intact = HostRestores::back_up(&masters).await?.backup;
     let restore = while_corrupt(&masters, HostRestores::back_up(&masters)).await?;
     let OrderedRestore { plan, id, .. } = restore.order_on_all(&[]).await?;
-    ensure!(plan["warnings"].to_string().contains("CORRUPT for all members"), "{plan:#}");
-    ensure!(plan["warnings"].to_string().contains(&intact), "the intact backup is not named: {plan:#}");
+    let warning = alarm_warning(&plan)?;
+    assert_message("plan_backup_of_corrupt_cluster", &warning);
+    ensure!(warning.contains(&intact), "the intact backup is not named: {plan:#}");
     restore.see_ended(&id, "Committed").await?;
     see_writable(&masters).await?;
     // The node that comes first clears the alarms, and reports it.
     let mut reports = Vec::new();
     for node in masters.nodes() {
-        reports.push(masters.run(node, &["restore", "status"]).await?.done()?.out);
+        let status = restore.standing(node, &id).await?;
+        let report = text(&status, "/afterStart").to_owned();
+        masters.run(node, &["restore", "status"]).await?.ended(0, &[&report])?;
+        reports.push(report);
     }
-    ensure!(
-        reports.iter().any(|report| report.contains("the alarm CORRUPT of the snapshot was cleared")),
-        "{reports:?}"
-    );
+    let report = reports.iter().find(|report| report.contains("CORRUPT")).with_context(|| format!("{reports:?}"))?;
+    assert_message("restore_cleared_alarm", report);
     masters.bed.shutdown().await
 }
 
@@ -86,7 +96,7 @@ async fn a_snapshot_that_does_not_list_its_voters_needs_the_members_as_flags() -
     masters.stop_all().await?;
     forget_voters(&first.path(FILE), &first.path(OLD))?;
     let refusal = masters.restore(first, &["--file", OLD, "--skip-hash-check", "--perform"]).await?;
-    refusal.refused(&["does not say who votes", "--member"])?;
+    assert_message("file-restore-without-voters", refusal.refused(&["--member"])?.error()?);
     masters.bed.shutdown().await
 }
 

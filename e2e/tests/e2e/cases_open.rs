@@ -14,6 +14,7 @@ use lifeboat_e2e::masters::{BuildKind, MANIFESTS_OFF, MasterCommandOutput, TestM
 use lifeboat_e2e::plugin_user::{PluginUser, register_agents};
 use lifeboat_e2e::stock_tools::run;
 use lifeboat_e2e::wait::eventually;
+use lifeboat_e2e::wording::{assert_wording, last_line};
 use lifeboat_testbed::{Binaries, EtcdLine, KubeletFront, TestbedNode, TestbedOptions};
 use rand::rngs::SmallRng;
 use rand::{RngCore, SeedableRng};
@@ -79,11 +80,12 @@ impl MasterShell {
         see_nothing_left(self.node()).await
     }
 
-    /// An agent passes on the last line alone, so the whole reason must be in one.
-    async fn see_failure(&self, line: &str, code: i32, words: &[&str]) -> Result<()> {
+    /// An agent passes on the last line alone, so the whole reason must be in one. Returns that line.
+    async fn see_failure(&self, line: &str, code: i32, words: &[&str]) -> Result<String> {
         let said = self.enter(line).await?.ended(code, words)?;
         ensure!(said.err.lines().count() == 1, "{}", said.err);
-        see_nothing_left(self.node()).await
+        see_nothing_left(self.node()).await?;
+        Ok(said.err)
     }
 
     /// A command that opens the backup, and runs `fault` when it comes to one of [`STEPS`].
@@ -119,7 +121,8 @@ async fn a_server_that_is_killed_is_named() -> Result<()> {
     shell.save().await?;
     for server in ["etcd", "kube-apiserver"] {
         let line = shell.with_fault(server, "kill -KILL $$")?;
-        shell.see_failure(&line, 1, &[server, "was killed", "open the backup again"]).await?;
+        let error = shell.see_failure(&line, 1, &[server]).await?;
+        assert_wording("open-server-killed", &error.replace(server, "[SERVER]"));
     }
     shell.0.bed.shutdown().await
 }
@@ -143,10 +146,10 @@ async fn a_full_disk_is_named_whenever_it_fills() -> Result<()> {
     shell.node().mount_tmpfs("/var/lib/lifeboat", "320m").await?;
     let fill = "cat /dev/zero > /var/lib/lifeboat/filler 2> /dev/null || true";
     shell.enter(fill).await?;
-    shell.see_failure(OPEN, 4, &["has 0 MiB free", "make room"]).await?;
+    shell.see_failure(OPEN, 4, &[" 0 MiB", "--state-dir"]).await?;
     for step in STEPS {
         shell.enter("rm /var/lib/lifeboat/filler").await?.done()?;
-        shell.see_failure(&shell.with_fault(step, fill)?, 1, &["ran full", "make room"]).await?;
+        shell.see_failure(&shell.with_fault(step, fill)?, 1, &["/var/lib/lifeboat", "--state-dir"]).await?;
     }
     shell.0.bed.shutdown().await
 }
@@ -206,7 +209,10 @@ async fn a_feature_gate_that_an_older_api_server_does_not_know_is_named() -> Res
     let shell = MasterShell::start(TestbedOptions { api_server_args, ..TestbedOptions::named("open-gate") }).await?;
     shell.save().await?;
     let line = format!("{OPEN} --kube-apiserver {}", older.display());
-    shell.see_failure(&line, 1, &[gate, "on a host where none runs"]).await?;
+    let error = shell.see_failure(&line, 1, &[gate]).await?;
+    // The advice is between the exit status and the message of the API server, which are both in parentheses.
+    let advice = error.split_once("): ").and_then(|(_, rest)| rest.split(" (").next());
+    assert_wording("open-unknown-feature-gate", advice.unwrap_or(error.as_str()));
     shell.0.bed.shutdown().await
 }
 
@@ -219,7 +225,7 @@ async fn an_object_of_an_api_version_that_was_removed_is_named() -> Result<()> {
     etcd.put(key, removed.to_string(), None).await?;
     shell.save().await?;
     etcd.delete(key, None).await?;
-    shell.see_failure(OPEN, 1, &[&format!("FlowSchema stored as {version}"), "--kube-apiserver"]).await?;
+    shell.see_failure(OPEN, 1, &["FlowSchema", version, "--kube-apiserver"]).await?;
     shell.0.bed.shutdown().await
 }
 
@@ -246,8 +252,10 @@ async fn odd_text_stays_text(cluster: &TestCluster, admin: &PluginUser<'_>, kube
         let steers = all.contains(|character: char| character.is_control() && character != '\n');
         ensure!(!steers && !all.contains("\nforged"), "{line}: {all:?}");
     }
-    admin.lifeboat(&format!("diff -n shop --opened {kubeconfig}"), 0, &["Nothing differs"]).await?;
-    admin.lifeboat(&format!("diff -n shpo --opened {kubeconfig}"), 1, &["no namespace shpo"]).await?;
+    let differences = admin.lifeboat(&format!("diff -n shop --opened {kubeconfig} -o json"), 0, &[]).await?.json()?;
+    ensure!(differences == json!([]), "{differences:#}");
+    let mistyped = admin.lifeboat(&format!("diff -n shpo --opened {kubeconfig}"), 1, &["shpo"]).await?;
+    assert_wording("diff-unknown-namespace", last_line(&mistyped.err));
     admin.kubectl(&["-n", "shop", "get", "cm/odd", "-o", "jsonpath={.data.a}"]).await?.ended(0, &[ODD_TEXT]).map(drop)
 }
 
@@ -260,7 +268,9 @@ async fn a_damaged_archive_is_refused(cluster: &TestCluster, admin: &PluginUser<
     flipped[whole.len() / 2] ^= 1;
     for damaged in [&flipped[..], &whole[..whole.len() / 2], &[]] {
         std::fs::write(&data, damaged)?;
-        admin.lifeboat(&format!("open {name} --identity mine.txt"), 1, &["another backup"]).await?;
+        let refusal = admin.lifeboat(&format!("open {name} --identity mine.txt"), 1, &[]).await?;
+        // Which check finds the damage depends on the data; the advice in the last sentence does not.
+        assert_wording("open-damaged-archive", last_line(&refusal.err).rsplit(". ").next().unwrap_or_default());
         see_nothing_left(&cluster.bed.nodes()[0]).await?;
     }
     Ok(std::fs::write(&data, whole)?)
@@ -314,9 +324,10 @@ async fn an_agent_opens_no_backup_without_its_key_and_no_damaged_one() -> Result
     let (cluster, _kubelets) = start_agent("open-refused").await?;
     let admin = PluginUser::new(&cluster, cluster.bed.kubeconfig())?;
     admin.lifeboat("open sealed", 1, &["--identity"]).await?;
-    admin.lifeboat("open sealed --identity other.txt", 1, &["none of the keys"]).await?;
+    let refusal = admin.lifeboat("open sealed --identity other.txt", 1, &["--identity"]).await?;
+    assert_wording("open-identity-does-not-match", last_line(&refusal.err));
     std::fs::write(cluster.bed.dir().join("notes.txt"), "no key\n")?;
-    admin.lifeboat("open sealed --identity notes.txt", 1, &["--identity", "no age identity"]).await?;
+    admin.lifeboat("open sealed --identity notes.txt", 1, &["--identity", "AGE-SECRET-KEY-"]).await?;
     for name in ["plain", "sealed"] {
         a_damaged_archive_is_refused(&cluster, &admin, name).await?;
     }

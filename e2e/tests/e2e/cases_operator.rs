@@ -10,8 +10,11 @@ use lifeboat_e2e::cluster::{ClusterSetup, ServingProcess, TestCluster, is_condit
 use lifeboat_e2e::manifests::{backup, schedule};
 use lifeboat_e2e::requests::reason;
 use lifeboat_e2e::shared::SharedCluster::Plain;
-use lifeboat_e2e::steps::{LIMIT, assert_message, ensure_names, file_names, manual_schedule, message, text, with};
+use lifeboat_e2e::steps::{
+    LIMIT, assert_message, ensure_names, file_names, line_naming, manual_schedule, message, text, with,
+};
 use lifeboat_e2e::wait::eventually;
+use lifeboat_e2e::wording::leading_parts;
 use serde_json::{Value, json};
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -221,13 +224,15 @@ async fn forget_webhook(cluster: &TestCluster, group: &str) -> Result<()> {
     .await
 }
 
-/// The schedule and the readiness probe name the webhook until it is removed.
-async fn expect_refusal_until_webhook_is_removed(cluster: &mut TestCluster, says: &str, waits_for: &str) -> Result<()> {
-    let is_refused = |s: &Value| reason(s, "Ready") == "WriteRefused" && message(s, "Ready").contains(says);
+/// The schedule and the readiness probe name the webhook until it is removed. `snapshot` holds what they report
+/// before the message of the API server.
+async fn expect_refusal_until_webhook_is_removed(cluster: &mut TestCluster, snapshot: &str) -> Result<()> {
+    let is_refused = |s: &Value| reason(s, "Ready") == "WriteRefused";
     let seen = cluster.wait_for_while_restarting("etcdbs", "manual", LIMIT, is_refused).await?;
     let readyz = cluster.http(ServingProcess::Operator, "/readyz").await?;
-    ensure_names(message(&seen, "Ready"), &["forgotten.example.org", says])?;
-    ensure_names(&readyz, &[waits_for])?;
+    ensure_names(message(&seen, "Ready"), &["forgotten.example.org"])?;
+    let reports = [message(&seen, "Ready"), line_naming(&readyz, "forgotten.example.org")?];
+    assert_message(snapshot, &reports.map(|report| leading_parts(report, 1)).join("\n"));
     cluster.bed.kubectl(&["delete", "validatingwebhookconfiguration", "forgotten"]).await?;
     cluster.wait_for_while_restarting("etcdbs", "manual", LIMIT, |s| is_condition(s, "Ready", "True")).await?;
     eventually("the operator to be ready", LIMIT, async || {
@@ -243,7 +248,7 @@ async fn a_webhook_that_refuses_backups_is_reported_and_the_run_follows_later() 
     cluster.operators[0].terminate(Duration::from_secs(20)).await?;
     cluster.annotate("etcdbs", "manual", "run-now", Some(&Timestamp::now().as_second().to_string())).await?;
     forget_webhook(&cluster, "etcd.lifeboat.dev").await?;
-    expect_refusal_until_webhook_is_removed(&mut cluster, "no backup can be made", "new objects are refused").await?;
+    expect_refusal_until_webhook_is_removed(&mut cluster, "webhook_refuses_backups").await?;
     cluster.wait_runs("manual", 1).await?;
     cluster.shutdown().await
 }
@@ -252,7 +257,7 @@ async fn a_webhook_that_refuses_backups_is_reported_and_the_run_follows_later() 
 async fn a_webhook_that_refuses_the_leader_lease_is_reported() -> Result<()> {
     let mut cluster = start_with_schedule("leaseless").await?;
     forget_webhook(&cluster, "*").await?;
-    expect_refusal_until_webhook_is_removed(&mut cluster, "no operator can lead", "the lease is refused").await?;
+    expect_refusal_until_webhook_is_removed(&mut cluster, "webhook_refuses_lease").await?;
     cluster.run_now("manual", "after").await?;
     cluster.shutdown().await
 }

@@ -73,7 +73,7 @@ async fn what_is_printed_on_the_first_master_restores_the_others_and_a_second_or
     }
     let old = restore_all(&masters, "").await?;
     let again = ["--perform", "--file", &format!("{DIRECTORY}/{NAME}")];
-    masters.restore(first, &again).await?.refused(&["was restored with it", "--replace-order"])?;
+    masters.restore(first, &again).await?.refused(&["--replace-order"])?.with_error("file-restore-order-was-used")?;
     let new = restore_all(&masters, "--replace-order").await?;
     ensure!(new != old, "{new} once more");
     masters.start_etcd().await?;

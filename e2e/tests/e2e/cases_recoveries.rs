@@ -12,6 +12,7 @@ use lifeboat_e2e::steps::{
     LIMIT, assert_message, ensure_names, file_names, line_naming, make_age_key, message, policy_message, text,
 };
 use lifeboat_e2e::wait::eventually;
+use lifeboat_e2e::wording::leading_parts;
 use serde_json::{Value, json};
 
 const EXAMPLE: &str = include_str!("../../../examples/recovery.yaml");
@@ -196,7 +197,12 @@ async fn an_approved_recovery_runs_once_even_if_it_is_applied_or_created_again()
     recovery.expect_recovered(1).await?;
     cluster.delete("etcdrec", "once").await?;
     recovery.apply(code, false).await?;
-    ensure_names(message(&recovery.expect_plan(1).await?, "Ready"), &["not the code of this plan"])?;
+    let planned_again = recovery.expect_plan(1).await?;
+    // The sentences after the first describe the new plan.
+    assert_message(
+        "recovery_approval_of_other_plan",
+        message(&planned_again, "Ready").split(". ").next().unwrap_or_default(),
+    );
     ensure!(!recovery.exists("ingress/web").await?, "it ran again");
     cluster.shutdown().await
 }
@@ -246,7 +252,7 @@ async fn an_invalid_selector_fails_the_recovery() -> Result<()> {
     let (recovery, _) = plan_ingress(&cluster, name).await?;
     recovery.change(json!({"selector": "a b"})).await?;
     let failed = recovery.expect("RecoveryFailed").await?;
-    ensure_names(&failed["status"].to_string(), &["the selector cannot be used"])?;
+    assert_message("recovery_invalid_selector", &leading_parts(message(&failed, "Ready"), 1));
     cluster.shutdown().await
 }
 

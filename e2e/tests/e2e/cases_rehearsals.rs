@@ -11,6 +11,7 @@ use lifeboat_e2e::runs::SPOOL;
 use lifeboat_e2e::shared::SharedCluster::Exclusive;
 use lifeboat_e2e::steps::{LIMIT, data_file, ensure_names, file_names, flip_bit, make_age_key, message, text, with};
 use lifeboat_e2e::wait::eventually;
+use lifeboat_e2e::wording::assert_wording_with;
 use serde_json::{Value, json};
 
 /// Applies a schedule that backs up once, into the location of the same name.
@@ -40,10 +41,11 @@ async fn expect_rehearsed(cluster: &TestCluster, name: &str, expected: &str) -> 
     Ok((found, backup))
 }
 
-fn ensure_summary(schedule: &Value, expected: &str) -> Result<()> {
+/// Compares the result of a rehearsal with a snapshot, without the names of backup and node before it.
+fn assert_summary(snapshot: &str, schedule: &Value) {
     let summary = message(schedule, "Rehearsed");
-    ensure!(summary.contains(expected) && !summary.contains("except for"), "{summary}");
-    Ok(())
+    let result = summary.split_once(": ").map_or(summary, |(_, result)| result);
+    assert_wording_with(snapshot, result, &[(r" \d+ ", " [N] ")]);
 }
 
 async fn expect_metric(cluster: &TestCluster, start: &str) -> Result<()> {
@@ -73,7 +75,7 @@ async fn a_rehearsal_finds_every_object_that_the_backup_counted() -> Result<()> 
     cluster.create_location(name).await?;
     apply_schedule(&cluster, name, Some("@yearly")).await?;
     let (schedule, backup) = expect_rehearsed(&cluster, name, "Succeeded").await?;
-    ensure_summary(&schedule, "the counts are those of the snapshot")?;
+    assert_summary("rehearsal_succeeded", &schedule);
     expect_metric(&cluster, r#"lifeboat_schedule_last_rehearsal_success_timestamp_seconds{schedule="rehearsed"} 1"#)
         .await?;
     let manifest: Value = serde_json::from_slice(&std::fs::read(cluster.place_of(&backup).join("manifest.json"))?)?;
@@ -126,7 +128,7 @@ async fn a_snapshot_is_rehearsed_before_it_is_encrypted() -> Result<()> {
     create_encrypted_location(&cluster, name).await?;
     apply_schedule(&cluster, name, Some("@yearly")).await?;
     let (schedule, _) = expect_rehearsed(&cluster, name, "Succeeded").await?;
-    ensure_summary(&schedule, "those of the snapshot. This was the snapshot before it was encrypted")?;
+    assert_summary("rehearsal_before_encryption", &schedule);
     cluster.shutdown().await
 }
 
@@ -139,7 +141,7 @@ async fn a_full_disk_fails_the_rehearsal_but_not_the_backup() -> Result<()> {
     create_encrypted_location(&cluster, name).await?;
     apply_schedule(&cluster, name, Some("@yearly")).await?;
     let (schedule, backup) = expect_rehearsed(&cluster, name, "RehearsalFailed").await?;
-    ensure_names(message(&schedule, "Rehearsed"), &["make room"])?;
+    assert_summary("rehearsal_without_disk_space", &schedule);
     ensure!(backup["status"]["attempts"].is_null(), "{backup:#}");
     cluster.shutdown().await
 }

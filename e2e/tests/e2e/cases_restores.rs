@@ -38,7 +38,7 @@ async fn the_plan_is_blocked_on_a_node_that_may_not_write_the_safety_backup() ->
     let masters = start("safety-blocked", 2).await?;
     let restore = HostRestores::back_up(&masters).await?;
     let second = &masters.nodes()[1];
-    restore.start(second, &[]).await?.refused(&["safety backup", "owner.json", "--join-owners"])?;
+    restore.start(second, &[]).await?.refused(&["SafetyRefused", "owner.json", "--join-owners"])?;
     restore.start(second, &["--safety", "skipped"]).await?.done()?;
     ensure!(find(&bucket(&masters), "order.json").is_empty(), "something was ordered");
     masters.bed.shutdown().await

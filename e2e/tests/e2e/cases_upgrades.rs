@@ -227,7 +227,9 @@ async fn from_a_file(release: &Release, masters: &TestMasters, moments: [&str; 3
     put_on_all(masters, BuildKind::Release)?;
     for node in masters.nodes().iter().filter(|_| is_typed) {
         let output = masters.restore(node, &["--perform"]).await?;
-        ensure!(output.code == 0 || output.err.contains("the last restore was done"), "{output:?}");
+        if output.code != 0 {
+            output.refused_as("file-restore-already-done")?;
+        }
     }
     masters.start_etcd().await?;
     ensure!(is_restored(masters, before).await?);

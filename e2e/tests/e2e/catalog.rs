@@ -12,6 +12,7 @@ use lifeboat_e2e::requests::reason;
 use lifeboat_e2e::shared::SharedCluster::Plain;
 use lifeboat_e2e::steps::{data_file, ensure_names, message, text, with};
 use lifeboat_e2e::stock_tools::s3_request;
+use lifeboat_e2e::wording::assert_wording;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
@@ -91,7 +92,7 @@ async fn a_new_api_server_finds_its_backups() -> Result<()> {
     ensure!(cluster.list("etcdb").await?.len() == 3, "an import is no missed run, and none is repeated");
     let location = cluster.wait_until("etcdbl", name, |l| l["status"]["backups"]["count"] == 3).await?;
     ensure!(location["status"]["backups"]["bytes"].as_i64() > Some(0), "{location:#}");
-    cluster.wait_event("BackupImported", &[name, "3 archives"]).await?;
+    cluster.wait_event("BackupImported", &[name, " 3 "]).await?;
     cluster.shutdown().await
 }
 
@@ -114,6 +115,12 @@ async fn see_damage(cluster: &TestCluster, name: &str, reason: &str) -> Result<S
     Ok(message(&object, "Ready").to_owned())
 }
 
+/// Checks the message of a backup whose archive is missing, which names the archive and the location.
+fn assert_missing(report: &str, backup: &Value, location: &str) {
+    let report = report.replace(text(backup, "/status/archive"), "[ARCHIVE]").replace(location, "[LOCATION]");
+    assert_wording("archive_is_missing", &report);
+}
+
 /// The next listing finds the archive intact again.
 async fn see_repair(cluster: &TestCluster, name: &str) -> Result<()> {
     cluster.relist(name).await?;
@@ -132,7 +139,8 @@ async fn the_lost_manifest_of_an_imported_backup_is_reported_until_it_is_put_bac
     cluster.wait_reason("etcdb", name, IMPORTED).await?;
     let (manifest, aside) = (cluster.place_of(&done).join("manifest.json"), cluster.bed.dir().join(name));
     std::fs::rename(&manifest, &aside)?;
-    ensure_names(&see_damage(&cluster, name, "ArchiveMissing").await?, &["is gone from location lostmanifest"])?;
+    let report = see_damage(&cluster, name, "ArchiveMissing").await?;
+    assert_missing(&report, &done, name);
     cluster.wait_event("ArchiveMissing", &[name]).await?;
     std::fs::rename(&aside, &manifest)?;
     cluster.relist(name).await?;
@@ -146,7 +154,8 @@ async fn lost_data_is_reported_until_it_is_put_back() -> Result<()> {
     let (cluster, done) = one_backup(name).await?;
     let (data, aside) = (data_file(&cluster.place_of(&done))?, cluster.bed.dir().join(name));
     std::fs::rename(&data, &aside)?;
-    ensure_names(&see_damage(&cluster, name, "ArchiveMissing").await?, &["is gone"])?;
+    let report = see_damage(&cluster, name, "ArchiveMissing").await?;
+    assert_missing(&report, &done, name);
     std::fs::rename(&aside, &data)?;
     see_repair(&cluster, name).await?;
     cluster.shutdown().await
@@ -212,7 +221,8 @@ async fn archives_of_another_cluster_in_the_same_prefix_are_not_imported() -> Re
         message(&location, "Ready"),
         &["20200101-000000-0123abce", "notes.txt", &cluster.cluster_uid().await?],
     )?;
-    ensure_names(message(&location, "Ready"), &["not to this one", "1 objects belong to no backup"])?;
+    ensure_names(message(&location, "Ready"), &[OTHER])?;
+    ensure!(location["status"]["catalog"]["orphans"] == 1, "{location:#}");
     ensure!(mine.join("backups/notes.txt").exists() && theirs.join("manifest.json").exists());
     ensure!(is_condition(&location, "Available", "True"), "{location:#}");
     ensure!(reason(&location, "Available") == "ArchiveOrphaned", "{location:#}");

@@ -309,7 +309,7 @@ async fn the_guard_holds_a_node_that_missed_a_restore_until_it_is_reinitialized(
 
     let OrderedRestore { id, code, .. } = restore.order(first, &["--lost", &sleeper.name]).await?;
     // It boots at the worst moment, the guard before the kubelet.
-    guard(&["run", "--once"]).await?.refused(&["calls this master lost"])?;
+    guard(&["run", "--once"]).await?.refused(&[&id])?.with_error("guard-restore-in-progress")?;
     sleeper.power_on();
     restore.join(second, &code).await?.done()?;
     ensure!(restore.wait_ended(&[first, second], &id, ENDS).await?.0 == "Committed");
@@ -317,7 +317,7 @@ async fn the_guard_holds_a_node_that_missed_a_restore_until_it_is_reinitialized(
 
     let begun = Instant::now();
     masters.bed.disconnect_s3()?;
-    guard(&["run", "--once"]).await?.refused(&["the other masters run another cluster"])?;
+    guard(&["run", "--once"]).await?.refused_as("guard-peers-in-other-cluster")?;
     masters.bed.reconnect_s3()?;
     guard(&["run", "--once"]).await?.refused(&[&id, "lifeboat etcd reinitialize"])?;
     let guarding = masters.bed.spawn_in(Some(sleeper), LIFEBOAT, &["restore", "guard", "run"], &[], "guard")?;

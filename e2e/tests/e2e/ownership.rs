@@ -129,7 +129,7 @@ async fn rebuilt_nodes_write_nothing_until_they_have_taken_the_prefix_over() -> 
     rebuild(&mut cluster, None).await?;
     let left = leave_behind(&cluster, &done)?;
     let refused = wait_refused(&cluster, "offsite").await?;
-    ensure_names(message(&refused, "Ready"), &[&format!("{TAKE_OVER}={uid}"), "prefix of its own"])?;
+    ensure_names(message(&refused, "Ready"), &[&format!("{TAKE_OVER}={uid}"), "prefix"])?;
     nothing_is_written_or_deleted(&cluster, &done).await?;
 
     cluster.annotate("etcdbl", "offsite", "take-over", Some(&uid)).await?;

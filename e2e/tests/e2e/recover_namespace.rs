@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use lifeboat_e2e::masters::{BuildKind, TestMasters, with_api};
 use lifeboat_e2e::pages::{commands, type_commands};
 use lifeboat_e2e::wait::eventually;
-use lifeboat_e2e::wording::{assert_wording, assert_wording_with};
+use lifeboat_e2e::wording::{assert_wording, assert_wording_with, last_line};
 use lifeboat_testbed::{EtcdLine, TestbedNode, TestbedOptions};
 use serde_json::Value;
 
@@ -240,10 +240,6 @@ async fn a_deleted_namespace_comes_back_once() -> Result<()> {
     masters.bed.shutdown().await
 }
 
-fn last_line(text: &str) -> &str {
-    text.trim_end().lines().last().unwrap_or_default()
-}
-
 #[tokio::test]
 async fn an_opened_backup_leaves_nothing_whether_it_is_killed_or_closed() -> Result<()> {
     let masters = start(with_api("recover-closed", 1, EtcdLine::V3_6)?).await?;
@@ -256,7 +252,7 @@ async fn an_opened_backup_leaves_nothing_whether_it_is_killed_or_closed() -> Res
     }
     shop.until("the command to exit", "pgrep -fc '[b]ackup open' || true", "0").await?;
     let log = std::fs::read_to_string(shop.node.path("/root/open.log"))?;
-    ensure!(log.contains("nothing is left of the copy"), "{log}");
+    assert_wording("open-closed", last_line(&log));
     masters.bed.shutdown().await
 }
 

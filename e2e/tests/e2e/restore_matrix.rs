@@ -223,9 +223,7 @@ impl<'m> RestoreMatrix<'m> {
         let all = self.all();
         let ordered = self.restores.order(all[0], &SHORTEST).await?;
         self.restores.join(all[1], &ordered.code).await?.done()?;
-        let second = self.restores.order(all[1], &SHORTEST).await;
-        let words = second.err().map(|error| format!("{error:#}")).unwrap_or_default();
-        ensure!(words.contains("is under way on this master"), "{words}");
+        self.restores.start(all[1], &SHORTEST).await?.refused(&[&ordered.id, "lifeboat restore status"])?;
         self.restores.lifeboat(all[0], &["restore", "cancel"]).await?.done()?;
         let (outcome, outage) = self.end(&all[..2], &ordered, &before).await?;
         ensure!(outcome == "AllOld", "{outcome}");

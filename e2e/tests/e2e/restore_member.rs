@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use lifeboat_e2e::cluster::{ClusterSetup, TestCluster, condition, is_condition};
 use lifeboat_e2e::masters::{BuildKind, LIFEBOAT, TestMasters, VOLUME, equip, member_runs, with_api};
+use lifeboat_e2e::steps::{assert_message, ensure_names};
 use lifeboat_e2e::stock_tools::run;
 use lifeboat_e2e::wait::eventually;
 use lifeboat_e2e::wording::assert_wording;
@@ -171,8 +172,8 @@ async fn the_plan_is_blocked_unless_the_other_members_are_a_quorum() -> Result<(
     third.stop_pod("etcd").await?;
     create(&cluster, "refused", second).await?;
     let refused = cluster.wait_for("etcdr", "refused", MINUTE, |r| is_condition(r, "PlanReady", "False")).await?;
-    let summary = message(&refused);
-    ensure!(summary.contains("NoQuorum: 3 voting members need 2") && summary.contains(&third.name), "{refused:#}");
+    // Three voting members, of which two are a quorum.
+    ensure_names(message(&refused), &["NoQuorum: ", " 3 ", " 2 ", &third.name])?;
     cluster.shutdown().await
 }
 
@@ -188,7 +189,7 @@ async fn a_repair_that_waits_for_the_lock_can_be_cancelled() -> Result<()> {
     cluster.wait_for("etcdr", "off", MINUTE, |r| message(r).contains("waits for its turn")).await?;
     cluster.kubectl(&["patch", "etcdr", "off", "--type=merge", "-p", r#"{"spec":{"cancel":true}}"#]).await?;
     let ended = cluster.wait_for("etcdr", "off", MINUTE, |r| is_condition(r, "Failed", "True")).await?;
-    ensure!(message(&ended).contains("it was called off"), "{ended:#}");
+    assert_message("member-cancelled-while-waiting", message(&ended));
     ensure!(second.pod_pid("etcd") == pid, "etcd was restarted");
     cluster.shutdown().await
 }
@@ -246,7 +247,7 @@ async fn a_supervised_repair_reports_its_step_and_succeeds_after_a_cancelled_one
     run("kill", &["-CONT", &pid]).await?;
     told.and(heard.map(|()| Value::Null))?;
     let ended = cluster.wait_for("etcdr", "supervised", MINUTE, |r| is_condition(r, "Failed", "True")).await?;
-    ensure!(message(&ended).contains("it was called off"), "{ended:#}");
+    assert_message("member-cancelled-while-stopping", message(&ended));
     cluster.bed.etcd_healthy(MINUTE).await?;
     ensure!(members(&cluster, first).await? == before, "a member was changed");
 

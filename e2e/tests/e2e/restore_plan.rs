@@ -88,7 +88,7 @@ async fn encrypt_at_rest(testbed: &Testbed) -> Result<()> {
 }
 
 /// The blockers or warnings of a plan that are of one kind.
-fn findings<'p>(lines: &'p Value, kind: &str) -> Vec<&'p str> {
+pub(crate) fn findings<'p>(lines: &'p Value, kind: &str) -> Vec<&'p str> {
     let lines = lines.as_array().into_iter().flatten().filter_map(Value::as_str);
     lines.filter(|line| line.starts_with(&format!("{kind}: "))).collect()
 }

@@ -315,7 +315,7 @@ async fn a_directory_that_is_not_mounted_takes_no_backup() -> Result<()> {
     cluster.apply(&with(astray, "spec.backoffLimit", json!(0))).await?;
     let failed = cluster.wait_until("etcdb", "astray", is_terminal).await?;
     ensure!(is_condition(&failed, "Failed", "True"), "{failed:#}");
-    ensure_names(message(&failed, "Ready"), &["is its file system mounted"])?;
+    assert_message("directory_is_not_mounted", message(&failed, "Ready"));
     let found = node.command("find").args([mount.as_str(), "-name", "snapshot-*"]).output().await?;
     ensure!(found.status.success() && found.stdout.is_empty(), "{found:?}");
     cluster.shutdown().await

@@ -11,7 +11,9 @@ use lifeboat_e2e::command_line::{CommandLine, expect_corrupt};
 use lifeboat_e2e::kstatus::{Kstatus, kstatus};
 use lifeboat_e2e::manifests::schedule;
 use lifeboat_e2e::shared::SharedCluster::Plain;
-use lifeboat_e2e::steps::{LIMIT, data_file, ensure_names, file_names, flip_bit, manual_schedule, text, with};
+use lifeboat_e2e::steps::{
+    LIMIT, assert_message, data_file, ensure_names, file_names, flip_bit, manual_schedule, text, with,
+};
 use lifeboat_e2e::stock_tools::{run, s3cmd};
 use lifeboat_e2e::wait::eventually;
 use lifeboat_ports::free_port;
@@ -202,7 +204,7 @@ async fn the_command_line_fetches_what_stock_tools_do_and_overwrites_no_file() -
     ensure!(std::fs::read(fetched)? == std::fs::read(fetch(&cluster, &done).await?)?);
     let (code, said) = lifeboat.backup(&command).await?;
     ensure!(code == Some(4), "{code:?} {said}");
-    ensure_names(&said, &["not overwritten"])?;
+    assert_message("fetch_file_exists", &said);
     cluster.shutdown().await
 }
 
@@ -212,7 +214,7 @@ async fn the_command_line_refuses_a_backup_id_that_does_not_exist() -> Result<()
     let (_, lifeboat) = backup_and_command_line(&cluster, "unknownid").await?;
     let (code, said) = lifeboat.backup(&["verify", "20200101-000000-00000000"]).await?;
     ensure!(code == Some(4), "{code:?} {said}");
-    ensure_names(&said, &["holds no archive"])?;
+    ensure_names(&said, &["20200101-000000-00000000", "lifeboat backup list"])?;
     cluster.shutdown().await
 }
 

@@ -12,15 +12,16 @@ use lifeboat_e2e::manifests::backup;
 use lifeboat_e2e::runs::{backup_on, see_no_spool};
 use lifeboat_e2e::steps::{LIMIT, ensure_names, text};
 use lifeboat_e2e::wait::eventually;
+use lifeboat_e2e::wording::{assert_wording, assert_wording_with, leading_parts};
 use lifeboat_testbed::EtcdFault;
 use serde_json::{Value, json};
 
 /// Far into a snapshot, far beyond any short call.
 const AFTER: u64 = 4 << 20;
-const NO_DATA: &str = "sent no byte of its snapshot for 20 s";
 
-/// Whichever member is read first has this fault; the backup is Complete from the other.
-async fn first_member_fails(fault: EtcdFault, reason: &str, phrase: &str) -> Result<()> {
+/// Whichever member is read first has this fault; the backup is Complete from the other. Returns the message of the
+/// failed attempt.
+async fn first_member_fails(fault: EtcdFault, reason: &str) -> Result<String> {
     let mut cluster = TestCluster::start(ClusterSetup::two_nodes("sicketcd")).await?;
     fill(&cluster, 12).await?;
     let mut fronts = vec![];
@@ -37,56 +38,68 @@ async fn first_member_fails(fault: EtcdFault, reason: &str, phrase: &str) -> Res
     eventually("the fault to happen", LIMIT, has_happened).await.with_context(|| cluster.log_tails())?;
     // The next attempt begins seconds later.
     fronts.iter().for_each(|front| front.set(EtcdFault::Healthy));
-    see_next_member(&cluster, reason, phrase).await?;
+    let message = see_next_member(&cluster, reason).await?;
     ensure!(fronts.iter().any(|front| front.longest_call() > AFTER), "no snapshot went through a front");
     let contents = look_into(&cluster, BUCKET, "good")?;
     ensure!(contents.is_one_backup(), "{contents:#?}");
-    cluster.shutdown().await
+    cluster.shutdown().await?;
+    Ok(message)
+}
+
+/// A member that keeps the stream open without sending data is given up after 20 seconds.
+async fn first_member_stalls(fault: EtcdFault) -> Result<()> {
+    let message = first_member_fails(fault, "SnapshotFailed").await?;
+    assert_wording("snapshot_stalled", &message);
+    ensure_names(&message, &[" 20 s"])
 }
 
 /// The backup `b` is Complete on its second attempt, from another member, and says why the first failed.
-async fn see_next_member(cluster: &TestCluster, reason: &str, phrase: &str) -> Result<()> {
+/// Returns that message.
+async fn see_next_member(cluster: &TestCluster, reason: &str) -> Result<String> {
     let done = cluster.wait_complete("b").await?;
     let Some([first]) = done["status"]["attempts"].as_array().map(Vec::as_slice) else { anyhow::bail!("{done:#}") };
     ensure!(done["status"]["assignment"]["nodeName"] != first["nodeName"], "the same member again: {done:#}");
     ensure!(first["error"]["reason"] == reason, "{first:#}");
-    ensure_names(text(first, "/error/message"), &[phrase])?;
-    see_no_spool(cluster, &done).await
+    see_no_spool(cluster, &done).await?;
+    Ok(text(first, "/error/message").to_owned())
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_that_stops_sending_data_is_replaced_by_the_next() -> Result<()> {
-    first_member_fails(EtcdFault::NoData { after_bytes: AFTER }, "SnapshotFailed", NO_DATA).await
+    first_member_stalls(EtcdFault::NoData { after_bytes: AFTER }).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_that_sends_empty_chunks_is_replaced_by_the_next() -> Result<()> {
-    first_member_fails(EtcdFault::EmptyBlobs { after_bytes: AFTER }, "SnapshotFailed", NO_DATA).await
+    first_member_stalls(EtcdFault::EmptyBlobs { after_bytes: AFTER }).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_whose_connection_falls_silent_is_replaced_by_the_next() -> Result<()> {
-    first_member_fails(EtcdFault::Silent { after_bytes: AFTER }, "SnapshotFailed", "etcd at").await
+    let message = first_member_fails(EtcdFault::Silent { after_bytes: AFTER }, "SnapshotFailed").await?;
+    // Whichever timeout expires first, the message names the endpoint.
+    ensure_names(&message, &["https://"])
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_that_resets_the_connection_is_replaced_by_the_next() -> Result<()> {
-    first_member_fails(EtcdFault::Reset { after_bytes: AFTER }, "SnapshotFailed", "broke off after").await
+    let message = first_member_fails(EtcdFault::Reset { after_bytes: AFTER }, "SnapshotFailed").await?;
+    assert_wording("snapshot_connection_reset", &leading_parts(&message, 1));
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_that_ends_its_snapshot_early_is_replaced_by_the_next() -> Result<()> {
-    first_member_fails(
-        EtcdFault::EndsEarly { after_bytes: AFTER },
-        "VerificationFailed",
-        "etcd ended its snapshot after",
-    )
-    .await
+    let message = first_member_fails(EtcdFault::EndsEarly { after_bytes: AFTER }, "VerificationFailed").await?;
+    assert_wording_with("snapshot_ended_early", &message, &[(r"\d+", "[N]")]);
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_that_sends_a_flipped_bit_is_replaced_by_the_next() -> Result<()> {
-    first_member_fails(EtcdFault::Flip { after_bytes: AFTER }, "VerificationFailed", "not sound").await
+    let message = first_member_fails(EtcdFault::Flip { after_bytes: AFTER }, "VerificationFailed").await?;
+    assert_wording("snapshot_is_corrupt", &leading_parts(&message, 1));
+    Ok(())
 }
 
 /// Without a front between them, an agent reads its member's file.
@@ -105,7 +118,8 @@ async fn a_member_that_dies_while_its_file_is_read_is_replaced_by_the_next() -> 
     let node = text(&running, "/status/assignment/nodeName");
     ensure!(node != "master-0", "{running:#}");
     cluster.node(node)?.power_off().await?;
-    see_next_member(&cluster, "SnapshotFailed", "its database file cannot be read").await?;
+    let message = see_next_member(&cluster, "SnapshotFailed").await?;
+    assert_wording("snapshot_file_unreadable", &leading_parts(&message, 2));
     cluster.shutdown().await
 }
 

@@ -11,8 +11,9 @@ use lifeboat_e2e::manifests::{S3Objects, backup, schedule};
 use lifeboat_e2e::requests::reason;
 use lifeboat_e2e::runs::see_complete;
 use lifeboat_e2e::shared::SharedCluster::{self, Filled, Plain};
-use lifeboat_e2e::steps::{LIMIT, ensure_names, file_names, message};
+use lifeboat_e2e::steps::{LIMIT, assert_message, ensure_names, file_names, message};
 use lifeboat_e2e::wait::eventually;
+use lifeboat_e2e::wording::last_line;
 use lifeboat_testbed::{FaultPlan, RequestKind, S3Front, StoreFault};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -164,7 +165,7 @@ async fn a_store_that_answers_503_is_unavailable_until_it_is_back() -> Result<()
 #[tokio::test(flavor = "multi_thread")]
 async fn a_store_that_refuses_the_time_of_requests_is_unavailable_until_it_is_back() -> Result<()> {
     let message = unavailable_and_back("skewed", StoreFault::TimeTooSkewed).await?;
-    ensure_names(&message, &["set the clocks of the masters and of the store"])
+    ensure_names(&message, &["RequestTimeTooSkewed", "NTP"])
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -274,7 +275,7 @@ async fn ctrl_c_ends_a_download_from_a_silent_store_and_leaves_no_file() -> Resu
     };
     let (code, said) = lifeboat.interrupted(&["fetch", "latest", "--file", "left.db"], has_begun).await?;
     ensure!(code == Some(1), "{code:?} {said}");
-    ensure_names(&said, &["was cancelled"])?;
+    assert_message("fetch_interrupted", last_line(&said));
     store.ensure_no_file_is_left()?;
     store.cluster.shutdown().await
 }
@@ -298,6 +299,6 @@ async fn an_archive_that_is_gone_is_reported_as_missing_not_as_corrupt() -> Resu
     std::fs::remove_file(look_into(&store.cluster, store.name, store.name)?.named.remove(0))?;
     let (code, said) = store.command_line()?.backup(&["verify", "latest"]).await?;
     ensure!(code == Some(1), "{code:?} {said}");
-    ensure!(said.contains("does not exist") && !said.contains("corrupt"), "{said}");
+    assert_message("verify_archive_is_missing", &said);
     store.cluster.shutdown().await
 }

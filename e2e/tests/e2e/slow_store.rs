@@ -8,7 +8,7 @@ use lifeboat_e2e::bucket::look_into;
 use lifeboat_e2e::cluster::{ClusterSetup, TestCluster, is_condition, is_terminal};
 use lifeboat_e2e::fill::fill_with_noise;
 use lifeboat_e2e::runs::{SPOOL, backup_on, see_complete, see_failed, see_no_spool, spooled, spooled_for};
-use lifeboat_e2e::steps::ensure_names;
+use lifeboat_e2e::steps::{assert_message, ensure_names};
 use lifeboat_testbed::StoreFault;
 use serde_json::{Value, json};
 
@@ -105,7 +105,8 @@ async fn a_silent_store_with_a_small_spool_fails_the_backup() -> Result<()> {
     let failing = see_failed(&cluster, &object, "small", "InsufficientSpool");
     let (contents, held) = tokio::join!(failing, healing);
     let ((message, contents), (held, most)) = (contents?, held?);
-    ensure_names(&message, &["limits.spool", "slows the store down"])?;
+    ensure_names(&message, &["limits.spool"])?;
+    assert_message("spool_limit_is_reached", &message);
     println!("small spool: etcd held {held:?}, {most} bytes spooled");
     ensure!(most <= 8 * MIB, "spooled {most}");
     ensure!(contents.orphans.is_empty(), "{contents:#?}");
@@ -159,7 +160,7 @@ async fn a_full_spool_disk_fails_the_backup_and_keeps_a_fifth_free() -> Result<(
     let failing = see_failed(&cluster, &object, "full", "InsufficientSpool");
     let (contents, most) = tokio::join!(failing, watching);
     let ((message, contents), most) = (contents?, most?);
-    ensure_names(&message, &["a fifth of its file system stays free"])?;
+    assert_message("spool_file_system_is_full", &message);
     println!("full disk: at most {most} % used");
     ensure!(most > 30 && most <= 80, "{most} % of the spool's file system used");
     ensure!(contents.orphans.is_empty(), "{contents:#?}");

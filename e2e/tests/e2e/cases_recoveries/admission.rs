@@ -6,6 +6,7 @@ use lifeboat_e2e::plugin_user::{PluginUser, register_agents};
 use lifeboat_e2e::shared::SharedCluster::Exclusive;
 use lifeboat_e2e::steps::{LIMIT, ensure_names, line_naming};
 use lifeboat_e2e::wait::eventually;
+use lifeboat_e2e::wording::{assert_wording, assert_wording_with, last_line};
 use lifeboat_testbed::{KubeletFront, WebhookServer};
 use serde_json::{Value, json};
 use tokio::process::Child;
@@ -181,7 +182,7 @@ async fn diff_shows_what_is_asked_for_even_of_converted_kinds() -> Result<()> {
         ensure!(diff(what).await? == added, "{what}");
     }
     admin.lifeboat(&format!("diff {from} cm/never"), 1, &["ConfigMap shop/never"]).await?;
-    admin.lifeboat(&format!("diff {from} lease/a"), 2, &["is not compared or taken back"]).await?;
+    admin.lifeboat(&format!("diff {from} lease/a"), 2, &["Lease", "kubectl lifeboat open"]).await?;
     Ok(())
 }
 
@@ -209,9 +210,12 @@ async fn refused_objects_hold_up_no_others_and_are_recovered_by_a_second_run() -
 
     let printed = admin.lifeboat(&format!("recover {from} -o json"), 0, &[]).await?;
     ensure!(printed.json()?["kind"] == "List");
-    ensure_names(&printed.err, &["values of Secrets", "left out"])?;
+    assert_wording("recover_output_holds_secrets", line_naming(&printed.err, "Secrets")?);
+    ensure_names(&printed.err, &["left out"])?;
     let recover = format!("recover {from} --approve");
-    let said = admin.lifeboat(&recover, 1, &["leave    Namespace shop", "type the same command again"]).await?.out;
+    let said = admin.lifeboat(&recover, 1, &[]).await?.out;
+    ensure!(said.lines().any(|line| line.contains("Namespace shop") && line.contains("--replace")), "{said}");
+    assert_wording_with("recover_partly_done", last_line(&said), &[(r"\d+", "[N]")]);
     ensure_names(line_naming(&said, "cannot be made on Fridays")?, &["ConfigMap shop/settings"])?;
     ensure_names(line_naming(&said, "exceeded quota: tight")?, &["Secret shop/payment"])?;
     let coats = field(cluster, "toys.v2.shop.example.org", ".items[*].coat").await?;
@@ -250,7 +254,8 @@ async fn a_namespace_admin_recovers_a_service_with_the_ports_that_are_still_free
         "spec": {"type": "NodePort", "clusterIP": address, "ports": [{"port": 80, "nodePort": 30081}]}});
     apply_text(cluster, &other.to_string()).await?;
     let said = jo.lifeboat(&format!("recover {from} service/web --approve"), 0, &[&address, "30081"]).await?;
-    ensure!(!said.out.contains("missing right"), "{}", said.out);
+    // A remark on a missing permission would name its verb.
+    ensure!(!said.out.contains("list "), "{}", said.out);
     ensure!(field(cluster, "svc/web", ".spec.ports[0].nodePort").await? == "30080");
     // With JSON, the only other output is the remark on what this user may not list.
     let remarks = jo.lifeboat(&format!("diff {from} -o json"), 0, &[]).await?.err;

@@ -7,6 +7,7 @@ use lifeboat_crds::document::Envelope;
 use lifeboat_crds::signing::{SignatureDomain, SigningKey};
 use lifeboat_e2e::bucket::files_below;
 use lifeboat_e2e::restores::ENDS;
+use lifeboat_e2e::wording::assert_wording;
 use serde_json::Value;
 
 use super::killed::owned;
@@ -29,9 +30,7 @@ impl ArchiveTampering {
             Self::Flipped => ("a byte of the archive was altered", "corrupt"),
             Self::Truncated => ("half of the archive is gone", "corrupt"),
             Self::Swapped => ("the archive is that of another backup", "corrupt"),
-            Self::SignedByAnother => {
-                ("the manifest is of another backup, signed by a stranger", "names another snapshot than the order")
-            }
+            Self::SignedByAnother => ("the manifest is of another backup, signed by a stranger", "manifest.json"),
         }
     }
 }
@@ -72,7 +71,12 @@ impl RestoreMatrix<'_> {
         for node in &all {
             reasons.push(self.restores.standing(node, &ordered.id).await?["why"].to_string());
         }
-        ensure!(reasons.iter().any(|why| why.contains(said)), "{said:?} is not in {reasons:#?}");
+        let mut parts = reasons.iter().flat_map(|why| why.split(": "));
+        let cause =
+            parts.find(|part| part.contains(said)).with_context(|| format!("{said:?} is not in {reasons:#?}"))?;
+        if is_put {
+            assert_wording("restore-manifest-of-other-snapshot", cause);
+        }
         ensure!(outage == 0, "something was stopped for a restore that could not be");
         self.row(fault, "Stage", (outcome, "AllOld"), outage);
         Ok(())

@@ -4,7 +4,10 @@ use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use lifeboat_crds::mark::Reason;
 use lifeboat_e2e::restores::{ENDS, OrderedRestore};
+use lifeboat_e2e::steps::text;
+use lifeboat_e2e::wording::{assert_wording, leading_parts};
 use lifeboat_testbed::TestbedNode;
 use serde_json::Value;
 
@@ -94,16 +97,17 @@ impl RestoreMatrix<'_> {
         for node in nodes {
             reasons.push(self.restores.standing(node, &ordered.id).await?["why"].to_string());
         }
-        ensure!(reasons.iter().any(|why| why.contains("longer than the order allows")), "{reasons:#?}");
+        let timeout = Reason::DeadlineExceeded.to_string();
+        ensure!(reasons.iter().any(|why| why.contains(&timeout)), "{reasons:#?}");
         Ok(())
     }
 
     /// One that must not act without the decision says so, loudly, and runs no API server.
     async fn see_doubt(&self, node: &TestbedNode, ordered: &OrderedRestore) -> Result<()> {
-        let is_loud = |standing: &Value| {
-            standing["progress"]["doing"].as_str().is_some_and(|doing| doing.starts_with("IN DOUBT"))
-        };
-        self.restores.wait_until(node, &ordered.id, "a master that says its doubt", ENDS, is_loud).await?;
+        let is_loud = |standing: &Value| text(standing, "/progress/doing").contains("lifeboat restore decide");
+        let standing =
+            self.restores.wait_until(node, &ordered.id, "a master that says its doubt", ENDS, is_loud).await?;
+        assert_wording("restore-in-doubt", &leading_parts(text(&standing, "/progress/doing"), 1));
         ensure!(node.pod_pid("kube-apiserver").is_none(), "an API server runs on undecided data");
         Ok(())
     }

@@ -43,7 +43,7 @@ impl RestoreMatrix<'_> {
         let copy = |of: &TestbedNode| format!("/var/lib/lifeboat/{}.journal", of.name);
         // Two are not enough, and neither is a journal that still moves.
         let lonely = self.restores.lifeboat(all[0], &["restore", "decide", "--journal", "nobody=/dev/null"]).await?;
-        lonely.refused(&["no member"])?;
+        lonely.refused(&["nobody"])?;
         for node in all {
             // An executor that waits for the store hands over after that; the command says to say the same again.
             eventually("a journal that is handed over", ENDS, async || {

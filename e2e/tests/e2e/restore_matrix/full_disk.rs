@@ -28,7 +28,7 @@ impl<'m> RestoreMatrix<'m> {
         let standing = self.restores.standing(third, &ordered.id).await?;
         let why = standing["why"].as_str().unwrap_or_default();
         println!("{why}");
-        ensure!(why.contains(VOLUME) && why.contains("bytes free and needs"), "{standing:#}");
+        ensure!(why.contains(VOLUME) && why.contains("lifeboat restore cleanup"), "{standing:#}");
         ensure!(outage == 0, "something was stopped for a restore that could not be");
         let directory = third.live_path(VOLUME).join("lifeboat").join(&ordered.id);
         for left in ["new", "snapshot.db", "snapshot.db.part"] {

@@ -42,8 +42,10 @@ async fn a_node_that_lacks_the_key_blocks_an_etcdrestore_until_it_is_overridden(
         configure(providers).await?;
         let plan = admin.lifeboat(&format!("restore plan {name} --from-backup old -o json"), 1, &[]).await?.json()?;
         let blockers = findings(&plan["status"]["plan"]["blockers"], "UnreadableData");
-        let node = format!("on {} could not", cluster.bed.nodes()[lacking].name);
-        ensure!(blockers.len() == 1 && blockers[0].contains(&node), "{plan:#}");
+        ensure!(blockers.len() == 1, "{plan:#}");
+        for (index, node) in cluster.bed.nodes().iter().enumerate() {
+            ensure!(blockers[0].contains(&node.name) == (index == lacking), "{plan:#}");
+        }
     }
     let allowed = admin.lifeboat("restore plan second --allow-unreadable-data -o json", 0, &[]).await?.json()?;
     ensure!(is_condition(&allowed, "PlanReady", "True"), "{allowed:#}");

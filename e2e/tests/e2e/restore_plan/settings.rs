@@ -79,7 +79,7 @@ async fn both_plans_list_every_reverted_setting_and_no_key() -> Result<()> {
     let [old, new] = back_up_and_change_settings(&mut cluster).await?;
     let admin = PluginUser::new(&cluster, cluster.bed.kubeconfig())?;
     let screen = admin.lifeboat("restore plan back --from-backup old", 0, &[]).await?.out;
-    let listed = screen.split("\n\n").find(|part| part.starts_with("Lifeboat settings")).context("no settings")?;
+    let listed = screen.split("\n\n").find(|part| part.contains("- Secret/added")).context("no settings")?;
     assert_wording("plan_settings", &listed.replace(&old, "age1old").replace(&new, "age1new"));
     let object = cluster.get("etcdr", "back").await?.context("no restore")?;
     let plan = &object["status"]["plan"];
@@ -127,13 +127,13 @@ async fn one_command_reapplies_the_settings_after_a_restore() -> Result<()> {
     })
     .await?;
     cluster.apply(&schedule("created-afterwards", "0 0 1 7 *", "bucket")).await?;
-    shell(node, on_node).await?.ended(0, &["already"])?;
+    assert_wording("reapply_nothing_to_do", &shell(node, on_node).await?.done()?.out);
     ensure!(cluster.get("etcdbs", "created-afterwards").await?.is_some());
 
     let id = restored["status"]["restoreId"].as_str().context("no ID")?;
     let cleanup = format!("lifeboat restore cleanup --restore {id}");
     eventually("the cleanup", LIMIT, async || shell(node, &cleanup).await?.done().map(Some)).await?;
-    admin.lifeboat("restore reapply back", 1, &["no old data", "safety backup"]).await?;
+    admin.lifeboat("restore reapply back", 1, &[id, "restore cleanup", "kubectl lifeboat recover"]).await?;
     cluster.shutdown().await
 }
 
@@ -165,6 +165,6 @@ async fn a_plan_after_a_restore_counts_revisions_without_the_bump() -> Result<()
     let current = again["status"]["execution"]["result"]["plan"]["revision"].as_i64().context("no revision")?;
     ensure!(current > BUMP && (1..10_000).contains(&revisions), "{again:#}");
     let message = condition(&again, "Ready").context("no condition")?["message"].to_string();
-    ensure!(message.contains(&format!(": {revisions} revisions of changes")), "{message}");
+    ensure!(message.contains(&format!(" {revisions} ")), "{message}");
     cluster.shutdown().await
 }

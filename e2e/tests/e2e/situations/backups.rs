@@ -8,6 +8,7 @@ use lifeboat_e2e::runs::backup_on;
 use lifeboat_e2e::shared::SharedCluster::Plain;
 use lifeboat_e2e::steps::{LIMIT, ensure_names, message, text, with};
 use lifeboat_e2e::wait::eventually;
+use lifeboat_e2e::wording::{assert_wording, leading_parts};
 use lifeboat_testbed::Signal;
 use serde_json::json;
 
@@ -34,11 +35,12 @@ async fn a_backup_is_in_progress_and_then_current() -> Result<()> {
 async fn a_delete_annotation_with_a_wrong_value_leaves_the_backup_current() -> Result<()> {
     let name = "deleteyes";
     let cluster = with_location(name).await?;
-    cluster.back_up(name, name).await?;
+    let done = cluster.back_up(name, name).await?;
     cluster.annotate("etcdb", name, "delete-archive", Some("yes")).await?;
     cluster.wait_until("etcdb", name, |b| message(b, "Ready").contains("\"yes\"")).await?;
     let seen = see(&cluster, "etcdb", name, "backup: delete-archive with a wrong value", &[]).await?;
-    ensure_names(message(&seen, "Ready"), &["nothing was deleted", "must say"])?;
+    ensure_names(message(&seen, "Ready"), &["etcd.lifeboat.dev/delete-archive", text(&done, "/status/backupId")])?;
+    ensure!(cluster.place_of(&done).join("manifest.json").exists(), "the archive was deleted");
     cluster.shutdown().await
 }
 
@@ -68,7 +70,8 @@ async fn an_imported_backup_follows_its_archive() -> Result<()> {
     std::fs::write(&manifest, b"{}")?;
     cluster.relist(name).await?;
     let altered = see(&cluster, "etcdb", name, "archive altered in the bucket", &["manifest.json"]).await?;
-    ensure_names(message(&altered, "Ready"), &["not the archive that was written"])?;
+    let report = message(&altered, "Ready").replace(text(&altered, "/status/archive"), "[ARCHIVE]");
+    assert_wording("archive_was_altered", &leading_parts(&report, 1));
     cluster.shutdown().await
 }
 

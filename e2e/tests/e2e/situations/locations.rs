@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use lifeboat_e2e::cluster::{OWN, SHARED, TestCluster};
 use lifeboat_e2e::manifests::{backup, own_directory, schedule};
 use lifeboat_e2e::shared::SharedCluster::Plain;
-use lifeboat_e2e::steps::{ensure_names, file_names, message, text, with};
+use lifeboat_e2e::steps::{assert_message, ensure_names, file_names, message, text, with};
 use serde_json::{Value, json};
 
 use super::see;
@@ -92,7 +92,7 @@ async fn object_lock_on_a_bucket_without_it_stalls_the_location() -> Result<()> 
     let cluster = location_with(name, "spec.s3.objectLock", json!({"mode": "Governance", "days": 1})).await?;
     let seen =
         see(&cluster, "etcdbl", name, "location with objectLock, bucket without", &["spec.s3.objectLock"]).await?;
-    ensure_names(message(&seen, "Ready"), &["without object lock"])?;
+    assert_message("bucket_without_object_lock", message(&seen, "Ready"));
     cluster.shutdown().await
 }
 
@@ -146,7 +146,7 @@ async fn a_directory_that_differs_between_nodes_stalls_the_location() -> Result<
     let seen = see(&cluster, "etcdbl", name, "location: another directory on each master", &[]).await?;
     let nodes = cluster.node_names();
     ensure!(nodes.iter().filter(|node| message(&seen, "Ready").contains(*node)).count() >= 2, "{seen:#}");
-    ensure_names(message(&seen, "Ready"), &["see different directories", "agent.directories"])?;
+    ensure_names(message(&seen, "Ready"), &["agent.directories"])?;
     cluster.shutdown().await
 }
 
