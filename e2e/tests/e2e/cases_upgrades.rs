@@ -129,19 +129,22 @@ async fn clean_up(masters: &TestMasters, node: &TestbedNode) -> Result<usize> {
     Ok(kept.len())
 }
 
-/// Upgrades each master whose executor has died, and starts that again, until the restore is over on all.
+/// Upgrades the node if its executor has died, and starts that again. Returns whether the restore is over on the node.
+async fn upgrade_if_dead(restores: &HostRestores<'_>, ordered: &OrderedRestore, node: &TestbedNode) -> Result<bool> {
+    let standing = restores.standing(node, &ordered.id).await?;
+    let is_open = standing["outcome"].is_null() || standing["owes"] == true;
+    if is_open && standing["isRunning"] == false && restores.crashes_left(node).is_empty() {
+        put_program(node, &BuildKind::Release.program("lifeboat")?)?;
+        restores.join(node, &ordered.code).await?.done()?;
+    }
+    Ok(!is_open && standing["isRunning"] == false)
+}
+
 async fn upgrade_the_dead(restores: &HostRestores<'_>, ordered: &OrderedRestore) -> Result<()> {
-    let today = BuildKind::Release.program("lifeboat")?;
     eventually("the end on all masters", ENDS, async || {
         let mut is_over = true;
         for node in restores.masters.nodes() {
-            let standing = restores.standing(node, &ordered.id).await?;
-            let is_open = standing["outcome"].is_null() || standing["owes"] == true;
-            if is_open && standing["isRunning"] == false && restores.crashes_left(node).is_empty() {
-                put_program(node, &today)?;
-                restores.join(node, &ordered.code).await?.done()?;
-            }
-            is_over &= !is_open && standing["isRunning"] == false;
+            is_over &= upgrade_if_dead(restores, ordered, node).await?;
         }
         anyhow::Ok(is_over.then_some(()))
     })
@@ -168,10 +171,16 @@ async fn all_masters(release: &Release, restores: &HostRestores<'_>, moments: [&
             restores.wait_in_doubt(second, &ordered.id).await?;
         }
         restores.lifeboat(second, &["restore", "cancel"]).await?.done()?;
+        // If the third node came back before the cancellation is in the store, the first could still commit.
+        eventually("the first node to learn of the cancellation", ENDS, async || {
+            upgrade_if_dead(restores, &ordered, second).await?;
+            anyhow::Ok(restores.crashes_left(first).is_empty().then_some(()))
+        })
+        .await?;
     }
     upgrade_the_dead(restores, &ordered).await?;
-    let met = masters.nodes().iter().filter(|node| restores.crashes_left(node).is_empty()).count();
-    ensure!(met == 3 || (met > 0 && moments == [moments[0]; 3]), "only {met} of the moments were met");
+    let missed: Vec<String> = masters.nodes().iter().flat_map(|node| restores.crashes_left(node)).collect();
+    ensure!(missed.is_empty() || (missed.len() < 3 && moments == [moments[0]; 3]), "never reached: {missed:?}");
     ensure!(is_restored(masters, before).await? != is_called_off);
     masters.bed.api_ready(ENDS).await?;
     put_on_all(masters, BuildKind::Release)?;
