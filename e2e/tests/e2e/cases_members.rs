@@ -15,7 +15,7 @@ use lifeboat_e2e::wait::eventually;
 use lifeboat_testbed::{EtcdLine, TestbedOptions};
 use serde_json::Value;
 
-use self::states::{enable_users, let_back_up, while_corrupt, while_first_is_doubted};
+use self::states::{enable_users, let_back_up, raise_corrupt, while_corrupt, while_first_is_doubted};
 
 const SOON: Duration = Duration::from_secs(90);
 const FILE: &str = "/var/lib/lifeboat/etcd.db";
@@ -47,6 +47,25 @@ async fn the_plan_warns_of_a_backup_from_the_member_that_etcd_doubts() -> Result
     let doubted = while_first_is_doubted(&masters, HostRestores::back_up(&masters)).await?;
     let plan = doubted.start(&masters.nodes()[0], &["-o", "json"]).await?.done()?.json()?;
     assert_message("plan_backup_of_corrupt_member", &alarm_warning(&plan)?);
+    masters.bed.shutdown().await
+}
+
+/// The steps of docs/how-to/alarms.md.
+#[tokio::test]
+async fn a_member_is_repaired_after_the_alarm_corrupt_is_cleared() -> Result<()> {
+    let masters = start(with_api("corrupt-member", 3, EtcdLine::V3_6)?).await?;
+    let [corrupt, healthy, _] = masters.nodes() else { unreachable!("three masters") };
+    let old = masters.told(corrupt).await?.member;
+    raise_corrupt(healthy, old).await?;
+    let repair = ["etcd", "reinitialize", "--wait"];
+    masters.run(corrupt, &repair).await?.refused(&["CORRUPT", "etcdctl alarm disarm"])?;
+
+    corrupt.stop_pod("kube-apiserver").await?;
+    masters.bed.etcdctl(healthy, &["alarm", "disarm"]).await?;
+    masters.run(corrupt, &repair).await?.done()?;
+    corrupt.start_pod("kube-apiserver").await?;
+    ensure!(masters.told(corrupt).await?.member != old, "the member was not replaced");
+    see_writable(&masters).await?;
     masters.bed.shutdown().await
 }
 

@@ -48,7 +48,7 @@ async fn start_with_backup(name: &str, nodes: usize) -> Result<TestMasters> {
     Ok(masters)
 }
 
-/// Steps 2 to 4; the first master types what it is given.
+/// The steps of the restore; the first master types what it is given.
 async fn restore(masters: &TestMasters, on_first: &[String]) -> Result<()> {
     let [first, others @ ..] = masters.nodes() else { unreachable!("three masters") };
     let output = type_commands(masters, first, on_first).await?;

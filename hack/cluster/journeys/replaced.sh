@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# One master's machine is gone for good, and another one joins in its place, as docs/how-to/one-member.md says.
+# One master's machine is gone for good, and another one joins in its place, as docs/how-to/one-machine.md says.
 . "$(dirname "$0")/../journey.sh"
 "$here/machine.sh" stop master-1
 etcdctl() { kubectl -n kube-system exec etcd-master-0 -- etcdctl --endpoints=https://127.0.0.1:2379 \

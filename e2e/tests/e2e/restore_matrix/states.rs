@@ -10,7 +10,7 @@ use lifeboat_testbed::TestbedNode;
 pub const AS_ROOT: &str = "--user=root:secret";
 
 /// Raises CORRUPT about a member, or about all with 0, as etcd does where it finds no majority for any data.
-async fn raise_corrupt(node: &TestbedNode, member: u64) -> Result<()> {
+pub async fn raise_corrupt(node: &TestbedNode, member: u64) -> Result<()> {
     let mut options = AlarmOptions::new();
     options.with_member(member);
     connect(node).await?.alarm(AlarmAction::Activate, AlarmType::Corrupt, Some(options)).await?;
