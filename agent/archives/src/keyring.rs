@@ -153,7 +153,8 @@ impl Keyring {
         }
         let mut keys = self.lock();
         keys.known.insert(key.public());
-        keys.signer = Some(key);
+        let replaced = keys.signer.replace(key);
+        keys.earlier.extend(replaced);
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, HostKeys> {

@@ -36,6 +36,12 @@ pub trait KnownRestoreKeys: Send + Sync {
     /// The key of this order: from its directory here, from what was sealed to this host in it, or from a join code.
     fn key_of(&self, order: &Order, digest: &OrderDigest) -> Option<RestoreKey>;
 
+    /// The keys that this order would have under the installation's earlier keys. They only show that a restore has
+    /// ended: a key that was replaced must not make this node take part in one.
+    fn earlier_keys_of(&self, _order: &Order) -> Vec<RestoreKey> {
+        Vec::new()
+    }
+
     /// Whether the order with this digest is believed whoever signed it: a human entered it with a join code, or it was
     /// sealed here.
     fn believes(&self, digest: &OrderDigest) -> bool;
@@ -213,22 +219,17 @@ impl SlotReader<'_> {
         let SlotWithOrder { slot, signature: _, received, bytes } = ordered;
         let ReceivedOrder { order, digest, .. } = &received;
         let key = self.keys.key_of(order, digest).filter(|key| received.check_key(key).is_ok());
-        let (marks, decision) = match &key {
-            Some(key) => {
-                let mut board = CoordinationStore::new(
-                    Arc::clone(self.store),
-                    (order.clone(), digest.clone()),
-                    key.clone(),
-                    self.node,
-                );
-                let sight = board.read().await?;
-                (sight.marks, sight.decision)
-            }
-            None => (Vec::new(), DecisionInStore::Absent),
+        let state_of = |(marks, decision): &(Vec<MemberMarks>, DecisionInStore)| {
+            let proof = SlotProof::Authentic { slot: &slot, order: (order, digest) };
+            slot_state(number, proof, OrderProgress::of(order, marks, *decision).progress())
         };
-        let standing = OrderProgress::of(order, &marks, decision);
-        let proof = SlotProof::Authentic { slot: &slot, order: (order, digest) };
-        let state = slot_state(number, proof, standing.progress());
+        let board = self.read_board(&received, key.as_ref()).await?;
+        let mut state = state_of(&board);
+        if key.is_none() {
+            let earlier = self.keys.earlier_keys_of(order).into_iter().find(|key| received.check_key(key).is_ok());
+            state = state_of(&self.read_board(&received, earlier.as_ref()).await?);
+        }
+        let (marks, decision) = board;
         let restore_id = slot.restore_id.clone();
         Ok(FoundSlot {
             number,
@@ -236,6 +237,18 @@ impl SlotReader<'_> {
             state,
             proven: Some(ProvenSlot { slot, received, bytes, key, marks, decision }),
         })
+    }
+
+    /// The marks and the decision of an order. Without its key, none can be verified.
+    async fn read_board(
+        &self,
+        received: &ReceivedOrder,
+        key: Option<&RestoreKey>,
+    ) -> Result<(Vec<MemberMarks>, DecisionInStore), SlotError> {
+        let Some(key) = key else { return Ok((Vec::new(), DecisionInStore::Absent)) };
+        let order = (received.order.clone(), received.digest.clone());
+        let sight = CoordinationStore::new(Arc::clone(self.store), order, key.clone(), self.node).read().await?;
+        Ok((sight.marks, sight.decision))
     }
 
     pub(crate) async fn get(&self, key: &str, largest: usize) -> Result<Option<Bytes>, SlotError> {

@@ -209,6 +209,10 @@ impl KnownRestoreKeys for KeysWithDraft<'_> {
         if digest == self.digest { Some(self.key.clone()) } else { self.keys.key_of(order, digest) }
     }
 
+    fn earlier_keys_of(&self, order: &Order) -> Vec<RestoreKey> {
+        self.keys.earlier_keys_of(order)
+    }
+
     fn believes(&self, digest: &OrderDigest) -> bool {
         digest == self.digest || self.keys.believes(digest)
     }

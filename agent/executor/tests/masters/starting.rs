@@ -10,7 +10,7 @@ use lifeboat_executor::{
 use lifeboat_protocol::start::{SealRefusal, StartRefusal};
 use lifeboat_storage::{Fault, Operation, StoreError};
 
-use super::world::{JoinCodeKeys, NoKeys, PLACE, SimulatedMasters, approved, key, volume};
+use super::world::{EarlierKeys, JoinCodeKeys, NoKeys, PLACE, SimulatedMasters, approved, key, volume};
 
 #[tokio::test(start_paused = true)]
 async fn the_same_request_is_not_ordered_twice_and_a_higher_attempt_is() {
@@ -161,6 +161,23 @@ async fn an_unsigned_order_counts_only_for_who_entered_its_code() {
     let joined = JoinCodeKeys { key: key(), digest: started.digest };
     let looked = seal_newest(&home, (&store, PLACE), (&known, &joined), &volume(1)).await.unwrap();
     assert!(matches!(looked, SealOutcome::Sealed(..)), "{looked:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replaced_installation_key_shows_that_a_restore_has_ended_but_joins_none() {
+    let world = SimulatedMasters::new(3);
+    let id = world.order_and_seal().await;
+    let (store, known, wiped) = (world.shared_store(), world.known(), tempfile::tempdir().unwrap());
+    let (home, next, author) = (wiped.path(), world.attempt(2), Some(&world.author));
+    let joined = seal_newest(home, (&store, PLACE), (&known, &EarlierKeys), &volume(2)).await.unwrap();
+    assert_eq!(joined, seal_newest(home, (&store, PLACE), (&known, &NoKeys), &volume(2)).await.unwrap());
+    let early = start_restore(home, &store, &next, author, (&known, &EarlierKeys)).await;
+    assert!(matches!(early, Err(RestoreStartError::Refused(StartRefusal::AnotherActive))), "{early:?}");
+
+    world.run_all(&id).await;
+    let blind = start_restore(home, &store, &next, author, (&known, &NoKeys)).await;
+    assert!(matches!(blind, Err(RestoreStartError::Refused(StartRefusal::AnotherActive))), "{blind:?}");
+    assert_eq!(start_restore(home, &store, &next, author, (&known, &EarlierKeys)).await.unwrap().slot, 1);
 }
 
 /// The order of a later attempt that calls m2 lost, and what the author knows of the one before.

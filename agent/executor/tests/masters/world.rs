@@ -349,6 +349,23 @@ impl KnownRestoreKeys for InstallationKeys {
     }
 }
 
+/// A node whose installation key was replaced after the restore had been ordered.
+pub struct EarlierKeys;
+
+impl KnownRestoreKeys for EarlierKeys {
+    fn key_of(&self, _: &Order, _: &OrderDigest) -> Option<RestoreKey> {
+        None
+    }
+
+    fn earlier_keys_of(&self, _: &Order) -> Vec<RestoreKey> {
+        vec![RestoreKey::new([8; 32]), key()]
+    }
+
+    fn believes(&self, _digest: &OrderDigest) -> bool {
+        false
+    }
+}
+
 /// A node with a join code.
 pub struct JoinCodeKeys {
     pub key: RestoreKey,

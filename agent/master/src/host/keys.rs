@@ -31,6 +31,8 @@ pub struct HostKeys {
     /// What manifests are signed with; without it they are written unsigned.
     pub signer: Option<SigningKey>,
     pub known: KnownKeys,
+    /// The installation keys that `signer` has replaced.
+    pub earlier: Vec<SigningKey>,
 }
 
 #[derive(Debug, Default)]
@@ -71,27 +73,26 @@ impl KeyDirectory {
     /// Everything that is there. A file that is no key is remarked and does not hide the others.
     pub fn read(&self) -> Result<FoundKeys, HostKeysError> {
         let mut found = FoundKeys::default();
-        let mut newest: Option<(SystemTime, PathBuf, SigningKey)> = None;
+        let mut of_installations = Vec::new();
         for path in files(&self.0)? {
             match read_key(&path) {
                 Ok(None) => {}
                 Ok(Some(ParsedKey::Public(public))) => found.keys.known.insert(public),
                 Ok(Some(ParsedKey::Private(key))) => {
                     found.keys.known.insert(key.public());
-                    let time = std::fs::metadata(&path).and_then(|meta| meta.modified());
-                    let candidate = (time.unwrap_or(SystemTime::UNIX_EPOCH), path, key);
-                    let is_newer =
-                        newest.as_ref().is_none_or(|(time, path, _)| (candidate.0, &candidate.1) > (*time, path));
-                    if is_of(&candidate.1, HOST) {
-                        found.own = Some(candidate.2);
-                    } else if is_of(&candidate.1, INSTALLATION) && is_newer {
-                        newest = Some(candidate);
+                    if is_of(&path, HOST) {
+                        found.own = Some(key);
+                    } else if is_of(&path, INSTALLATION) {
+                        let time = std::fs::metadata(&path).and_then(|meta| meta.modified());
+                        of_installations.push(((time.unwrap_or(SystemTime::UNIX_EPOCH), path), key));
                     }
                 }
                 Err(error) => found.remarks.push(error.to_string()),
             }
         }
-        found.keys.signer = newest.map(|(_, _, key)| key);
+        of_installations.sort_by(|(a, _), (b, _)| a.cmp(b));
+        found.keys.earlier = of_installations.into_iter().map(|(_, key)| key).collect();
+        found.keys.signer = found.keys.earlier.pop();
         Ok(found)
     }
 

@@ -70,6 +70,11 @@ impl KnownRestoreKeys for HostRestoreKeys {
         self.sealed().find(|sealed| sealed.digest == *digest).map(|sealed| sealed.key).or_else(|| self.derived(order))
     }
 
+    fn earlier_keys_of(&self, order: &Order) -> Vec<RestoreKey> {
+        let earlier = self.installation.earlier.iter();
+        earlier.map(|key| RestoreKey::of_installation(key, &order.restore_id, &order.token)).collect()
+    }
+
     fn believes(&self, digest: &OrderDigest) -> bool {
         let is_entered = self.entered.as_ref().is_some_and(|code| code.digest == *digest);
         is_entered || self.sealed().any(|sealed| sealed.digest == *digest)

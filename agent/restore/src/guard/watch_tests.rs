@@ -78,7 +78,7 @@ impl GuardedMaster {
         let home = self.root.path().join("m0/lifeboat");
         let mut known = lifeboat_crds::signing::KnownKeys::default();
         known.insert(author().public());
-        let installation = HostKeys { signer: Some(author()), known };
+        let installation = HostKeys { signer: Some(author()), known, earlier: Vec::new() };
         let keys = HostRestoreKeys { lifeboat: home.clone(), entered: None, installation };
         // With the installation's key of it, so that an unsigned one lacks nothing but the signature.
         let draft = OrderDraft { key: RestoreKey::of_installation(&author(), &order.restore_id, &order.token), order };

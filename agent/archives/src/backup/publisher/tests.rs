@@ -44,7 +44,7 @@ struct PublisherFixture {
 impl PublisherFixture {
     fn new(is_conditional: bool) -> Self {
         let store = FaultyStore::new(MemoryStore::new());
-        let keys = HostKeys { signer: Some(SigningKey::from_seed([1; 32])), known: known(&[1]) };
+        let keys = HostKeys { signer: Some(SigningKey::from_seed([1; 32])), known: known(&[1]), earlier: Vec::new() };
         Self { store, is_conditional, backup: id(), keys, cancel: CancellationToken::new() }
     }
 
