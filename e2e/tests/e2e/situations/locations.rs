@@ -32,7 +32,7 @@ async fn a_missing_bucket_stalls_the_location_its_schedule_and_its_backup() -> R
     see(&cluster, "etcdbl", name, "location: no such bucket", bucket).await?;
     see_schedule(&cluster, name, "schedule: location without a bucket", bucket).await?;
     cluster.apply(&backup(name, name)).await?;
-    see(&cluster, "etcdb", name, "backup: failed for good", bucket).await?;
+    see(&cluster, "etcdb", name, "backup: failed permanently", bucket).await?;
     cluster.wait_event("BackupFailed", &[name, bucket[0]]).await?;
     ensure_names(&cluster.kubectl(&["describe", "etcdb", name]).await?, &["BackupFailed", bucket[0]])?;
     cluster.shutdown().await
