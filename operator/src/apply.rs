@@ -34,10 +34,10 @@ const POD: &str = "Pod";
 #[derive(Debug, thiserror::Error)]
 pub enum ReconcileError {
     /// This process no longer leads.
-    #[error("this replica no longer leads; nothing was written")]
+    #[error("this replica is no longer the leader; nothing was written")]
     NotLeading,
     /// The API server refuses what was sent.
-    #[error("the API server refuses the {kind}: {message}; is the CRD of the same version as the operator?")]
+    #[error("the API server rejected the {kind}: {message}; check that the CRDs have the same version as the operator")]
     Refused {
         /// What was sent.
         kind: &'static str,
@@ -45,10 +45,10 @@ pub enum ReconcileError {
         message: String,
     },
     /// The service account lacks a right.
-    #[error("the operator is not allowed to do this: {0}; check its Role")]
+    #[error("the operator lacks a permission: {0}; check its Role")]
     Forbidden(String),
     /// A webhook, a policy or a quota keeps it out, or a webhook cannot be asked.
-    #[error("the API server does not accept any {kind}: {message}")]
+    #[error("a webhook, admission policy or quota blocked the {kind}: {message}")]
     NotAdmitted {
         /// What was sent.
         kind: &'static str,
@@ -56,13 +56,13 @@ pub enum ReconcileError {
         message: String,
     },
     /// The API server cannot be reached or has errors of its own.
-    #[error("unexpected answer from the API server: {0}")]
+    #[error("the request to the API server failed: {0}")]
     Unavailable(String),
     /// The reconcile took too long.
-    #[error("the API server did not answer in time")]
+    #[error("the API server did not respond in time")]
     TimedOut,
     /// An object could not be turned into JSON.
-    #[error("cannot write the status as JSON: {0}")]
+    #[error("cannot serialize the status as JSON: {0}")]
     Unwritable(#[from] serde_json::Error),
 }
 
@@ -561,7 +561,7 @@ mod tests {
         let says = |index: usize, words: &str| said[index].1.as_ref().is_some_and(|line| line.contains(words));
         assert!(said[0].0 == Some("NotAdmitted") && says(0, "failed calling webhook"), "{said:?}");
         assert!(said[1].0 == Some("NotAdmitted") && says(1, "exceeded quota"), "{said:?}");
-        assert!(said[2].0.is_none() && !says(2, "refused"), "{said:?}");
+        assert!(said[2].0.is_none() && !says(2, "rejected"), "{said:?}");
     }
 
     #[tokio::test]

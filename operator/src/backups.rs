@@ -83,7 +83,7 @@ impl Controller for BackupController {
             tracing::debug!(
                 backup = backup.name_any(),
                 %error,
-                "the backup could not be annotated as the record of its archive"
+                "cannot annotate the EtcdBackup with its backup ID"
             );
         }
         Ok(Requeue::after_write(written, requeue_after.map_or(Requeue::OnChange, Requeue::After)))

@@ -10,24 +10,25 @@ use k8s_openapi::api::core::v1::PodSpec;
 use lifeboat_process::logging::LogArguments;
 use lifeboat_process::version::VERSION;
 
-/// The operator of Lifeboat: starts scheduled backups, assigns them to masters and reports their status.
+/// The Lifeboat operator: starts scheduled backups, assigns them to control-plane nodes and reports their status.
 #[derive(Clone, Debug, Parser)]
 #[command(name = "lifeboat-operator", version = VERSION, about)]
 pub struct OperatorArguments {
-    /// Namespace whose objects are served; it changes nothing in others. Without it, that of the kubeconfig or the pod.
+    /// Namespace whose objects the operator manages. It changes nothing in other namespaces. Defaults to the namespace
+    /// of the kubeconfig or the pod.
     #[arg(long, env = "POD_NAMESPACE")]
     namespace: Option<String>,
-    /// Name of this replica, in its lease and its events.
+    /// Name of this replica, used in the leader lease and in events.
     #[arg(long, env = "POD_NAME", default_value = "lifeboat-operator")]
     pod_name: String,
     /// Kubeconfig to use instead of the pod's service account.
     #[arg(long, env = "KUBECONFIG")]
     kubeconfig: Option<PathBuf>,
-    /// Address of /metrics, /healthz and /readyz.
+    /// Address on which to serve /metrics, /healthz and /readyz.
     #[arg(long, env = "LIFEBOAT_LISTEN", default_value = "0.0.0.0:8080")]
     listen: SocketAddr,
-    /// Pod that restarts a worker's kubelet after a restore, as JSON (a PodSpec; the operator sets its node and
-    /// command). Without it, restart the kubelets by hand.
+    /// PodSpec, as JSON, of the pod that restarts a worker node's kubelet after a restore. The operator sets its node
+    /// and command. If this is not set, you must restart the kubelets manually.
     #[arg(long, env = "LIFEBOAT_WORKER_POD", value_name = "JSON", value_parser = parse_pod)]
     worker_pod: Option<PodSpec>,
     /// Logs.
@@ -52,7 +53,7 @@ pub struct OperatorConfig {
 
 fn parse_pod(text: &str) -> Result<PodSpec, String> {
     let spec: PodSpec = serde_json::from_str(text).map_err(|error| error.to_string())?;
-    if spec.containers.len() == 1 { Ok(spec) } else { Err("it must have one container".to_owned()) }
+    if spec.containers.len() == 1 { Ok(spec) } else { Err("the pod must have exactly one container".to_owned()) }
 }
 
 impl From<OperatorArguments> for OperatorConfig {

@@ -34,7 +34,7 @@ enum InstallationError {
     Randomness(String),
     #[error(transparent)]
     Key(#[from] SigningKeyError),
-    #[error("the API server did not answer within {} s", CALL_TIMEOUT.as_secs())]
+    #[error("the API server did not respond within {} s", CALL_TIMEOUT.as_secs())]
     TimedOut,
     #[error("{}", describe_api_error(.0))]
     Api(#[from] kube::Error),
@@ -70,14 +70,15 @@ pub async fn keep_installation_key(
 async fn try_once(secrets: &Api<Secret>, is_new: bool) -> Duration {
     match create(secrets, is_new).await {
         Ok(SecretCreation::Made) => {
-            tracing::info!("a signing key was made for this installation, Secret {INSTALLATION_SECRET}");
+            tracing::info!("created a signing key for this installation in Secret {INSTALLATION_SECRET}");
             EVERY
         }
         Ok(SecretCreation::Exists) => EVERY,
         Err(error) => {
             tracing::warn!(
                 %error,
-                "cannot check or create Secret {INSTALLATION_SECRET}; without it, new masters cannot sign their backups"
+                "cannot check or create Secret {INSTALLATION_SECRET}; without it, new control-plane nodes cannot sign \
+                 their backups"
             );
             SOON
         }

@@ -37,9 +37,9 @@ pub async fn fetch_worker(client: Client, restore: &EtcdRestore, node: NodeName)
             return Some(ObservedWorker { node, is_ready, pods: pods.iter().map(seen_pod).collect() });
         }
         Ok(Err(error)) => describe_api_error(&error),
-        Err(_elapsed) => format!("no answer within {} s", DEADLINE.as_secs()),
+        Err(_elapsed) => format!("no response within {} s", DEADLINE.as_secs()),
     };
-    tracing::warn!(error = words, %node, "a worker's kubelet restart cannot proceed");
+    tracing::warn!(error = words, %node, "cannot check the worker node, so its kubelet restart is delayed");
     None
 }
 

@@ -50,17 +50,20 @@ impl LeadershipGate {
 #[derive(Debug, thiserror::Error)]
 pub enum LeadershipLost {
     /// Another process holds the lease.
-    #[error("lease {LEASE_NAME} is now held by another operator")]
+    #[error("lease {LEASE_NAME} is now held by another operator replica")]
     Taken,
     /// The lease could not be renewed in time.
-    #[error("lease {LEASE_NAME} could not be renewed for {} s; is the API server reachable?", leading_time().as_secs())]
+    #[error(
+        "lease {LEASE_NAME} could not be renewed for {} s; check that the API server is reachable",
+        leading_time().as_secs()
+    )]
     NotRenewed,
 }
 
 /// Why a round of the election brought nothing.
 #[derive(Debug, thiserror::Error)]
 enum ElectionError {
-    #[error("the API server did not answer within {} s", CALL_TIMEOUT.as_secs())]
+    #[error("the API server did not respond within {} s", CALL_TIMEOUT.as_secs())]
     TimedOut,
     #[error("{}", describe_api_error(.0))]
     Api(#[from] kube::Error),
@@ -143,7 +146,7 @@ impl LeaderElection {
                 tell(&words).await;
             }
             if let Ok(ElectionRole::Leading) = outcome {
-                tracing::info!(identity = %self.identity, "leading");
+                tracing::info!(identity = %self.identity, "became the leader");
                 return;
             }
             sleep(self.renew_interval).await;

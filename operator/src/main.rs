@@ -23,7 +23,7 @@ fn main() -> ExitCode {
     match start(arguments.into()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            tracing::error!(error = format!("{error:#}"), "lifeboat-operator ends");
+            tracing::error!(error = format!("{error:#}"), "lifeboat-operator is exiting because of an error");
             ExitCode::FAILURE
         }
     }

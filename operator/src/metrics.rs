@@ -40,7 +40,7 @@ impl OperatorMetrics {
         let reconcile_errors = Family::<ReconcileErrorLabels, Counter>::default();
         registry.register(
             "reconcile_errors",
-            "Reconciles that failed, by controller and reason",
+            "Number of failed reconciliations, by controller and reason",
             reconcile_errors.clone(),
         );
         registry.register("operator_build", "Version of the operator", Info::new(vec![("version", VERSION)]));
@@ -76,7 +76,12 @@ impl Collector for ObjectCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
         let is_leader = self.gate.may_write();
         encoder
-            .encode_descriptor("operator_leader", "Whether this replica leads", None, MetricType::Gauge)?
+            .encode_descriptor(
+                "operator_leader",
+                "Whether this replica is the leader (1) or not (0)",
+                None,
+                MetricType::Gauge,
+            )?
             .encode_gauge(&i64::from(is_leader))?;
         if !is_leader {
             return Ok(());

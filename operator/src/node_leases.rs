@@ -21,9 +21,9 @@ pub async fn fetch_node_leases(client: Client) -> Option<Vec<NodeLease>> {
     let words = match tokio::time::timeout(DEADLINE, leases.list(&ListParams::default())).await {
         Ok(Ok(list)) => return Some(list.into_iter().map(node_lease).collect()),
         Ok(Err(error)) => describe_api_error(&error),
-        Err(_elapsed) => format!("no answer within {} s", DEADLINE.as_secs()),
+        Err(_elapsed) => format!("no response within {} s", DEADLINE.as_secs()),
     };
-    tracing::warn!(error = words, "cannot tell which workers are back: the leases in {NAMESPACE} cannot be read");
+    tracing::warn!(error = words, "cannot read the leases in {NAMESPACE} to check which worker nodes have reconnected");
     None
 }
 

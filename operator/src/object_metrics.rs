@@ -35,29 +35,29 @@ pub fn object_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
     let mut gauges = schedule_gauges(stores);
     gauges.push(GaugeRows {
         name: "schedule_rebuildable",
-        help: "Whether the newest backup holds all that `lifeboat rebuild` needs (1) or not (0), with the reason",
+        help: "Whether the newest backup contains everything that `lifeboat rebuild` needs (1) or not (0), by reason",
         rows: rebuildable_rows(stores),
     });
     gauges.extend(backup_gauges(stores));
     gauges.extend(location_gauges(stores));
     gauges.push(GaugeRows {
         name: "member_ready",
-        help: "Whether the etcd member of a master can be backed up (1) or not (0)",
+        help: "Whether the node's etcd member can be backed up (1) or not (0)",
         rows: member_rows(stores),
     });
     gauges.push(GaugeRows {
         name: "member_certificate_expiry_timestamp_seconds",
-        help: "When the client certificate that a master's agent uses for etcd expires",
+        help: "Time at which the agent's etcd client certificate expires",
         rows: certificate_rows(stores),
     });
     gauges.push(GaugeRows {
         name: "restores",
-        help: "EtcdRestores by phase: planned or waiting for an approval, running, complete, failed",
+        help: "Number of EtcdRestores by phase: Planned (includes waiting for approval), Running, Complete or Failed",
         rows: restore_rows(stores),
     });
     gauges.push(GaugeRows {
         name: "malformed_objects",
-        help: "Objects that the operator cannot read, by kind",
+        help: "Number of objects that the operator cannot parse, by kind",
         rows: malformed_rows(stores),
     });
     gauges
@@ -67,10 +67,10 @@ fn schedule_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
     let table: [(&'static str, &'static str, ScheduleValue); 14] = [
         (
             "schedule_last_success_timestamp_seconds",
-            "Completion of the newest good backup of the schedule",
+            "Time at which the last successful backup of the schedule completed",
             |_, status| status.last_success_time.as_ref().map(seconds),
         ),
-        ("schedule_next_run_timestamp_seconds", "Next run of the schedule", |_, status| {
+        ("schedule_next_run_timestamp_seconds", "Time of the next run of the schedule", |_, status| {
             status
                 .next_run_time
                 .as_ref()
@@ -80,41 +80,45 @@ fn schedule_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
         ("schedule_interval_seconds", "Longest time between two runs of the schedule", |_, status| {
             status.interval_seconds.map(float)
         }),
-        ("schedule_objective_seconds", "Maximum age that the schedule's last success should have", |_, status| {
+        ("schedule_objective_seconds", "Maximum age that the last successful backup should have", |_, status| {
             status.objective_seconds.map(float)
         }),
-        ("schedule_consecutive_failures", "Runs that failed since the last success", |_, status| {
+        ("schedule_consecutive_failures", "Number of failed runs since the last successful one", |_, status| {
             status.consecutive_failures.map(f64::from)
         }),
-        ("schedule_missed_runs", "Scheduled times that passed without a run", |_, status| {
+        ("schedule_missed_runs", "Number of scheduled runs that were missed or skipped", |_, status| {
             Some(status.missed_runs.as_ref().map_or(0.0, |missed| float(missed.count)))
         }),
-        ("schedule_last_missed_timestamp_seconds", "When a scheduled run was last missed or skipped", |_, status| {
-            status.missed_runs.as_ref().map(|missed| seconds(&missed.time))
-        }),
+        (
+            "schedule_last_missed_timestamp_seconds",
+            "Time at which a missed or skipped run was last detected",
+            |_, status| status.missed_runs.as_ref().map(|missed| seconds(&missed.time)),
+        ),
         ("schedule_ready", "Whether the schedule is Ready (1) or not (0); absent while unknown", |_, status| {
             truth(&status.conditions, ConditionType::Ready)
         }),
-        ("schedule_rehearsed", "Whether the last rehearsal succeeded (1) or not (0); absent before it", |_, status| {
-            truth(&status.conditions, ConditionType::Rehearsed)
-        }),
-        ("schedule_last_rehearsal_success_timestamp_seconds", "End of the last good rehearsal", |_, status| {
-            status.rehearsal.as_ref()?.last_success_time.as_ref().map(seconds)
-        }),
+        (
+            "schedule_rehearsed",
+            "Whether the last rehearsal succeeded (1) or not (0); absent while unknown",
+            |_, status| truth(&status.conditions, ConditionType::Rehearsed),
+        ),
+        (
+            "schedule_last_rehearsal_success_timestamp_seconds",
+            "Time at which the last successful rehearsal finished",
+            |_, status| status.rehearsal.as_ref()?.last_success_time.as_ref().map(seconds),
+        ),
         ("schedule_suspended", "Whether the schedule is suspended", |schedule, _| {
             Some(f64::from(u8::from(schedule.spec.suspend)))
         }),
-        ("schedule_retained_backups", "Good backups of the schedule", |_, status| {
+        ("schedule_retained_backups", "Number of successful backups that the schedule retains", |_, status| {
             status.retained.as_ref().map(|retained| float(retained.count))
         }),
-        ("schedule_retained_bytes", "Bytes that the good backups of the schedule take in the store", |_, status| {
+        ("schedule_retained_bytes", "Total size of the schedule's retained backups in the store", |_, status| {
             status.retained.as_ref().map(|retained| float(retained.bytes))
         }),
-        (
-            "schedule_created_timestamp_seconds",
-            "When the schedule was created; gives its age while it has no success",
-            |schedule, _| schedule.metadata.creation_timestamp.as_ref().map(seconds),
-        ),
+        ("schedule_created_timestamp_seconds", "Time at which the schedule was created", |schedule, _| {
+            schedule.metadata.creation_timestamp.as_ref().map(seconds)
+        }),
     ];
     let schedules = readable_objects(&stores.schedules);
     let unseen = EtcdBackupScheduleStatus::default();
@@ -190,7 +194,7 @@ fn backup_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
     vec![
         GaugeRows {
             name: "backups",
-            help: "Backups by schedule (empty for those made by hand) and phase",
+            help: "Number of backups, by schedule (empty for manual backups) and phase",
             rows: counts
                 .into_iter()
                 .map(|((schedule, phase), count)| {
@@ -200,32 +204,32 @@ fn backup_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
         },
         GaugeRows {
             name: "last_backup_duration_seconds",
-            help: "How long the newest good backup took",
+            help: "Duration of the last successful backup",
             rows: last(|status| status.duration_seconds.map(float)),
         },
         GaugeRows {
             name: "last_backup_size_bytes",
-            help: "Size of the snapshot in the newest good backup",
+            help: "Snapshot size of the last successful backup",
             rows: last(|status| status.size_bytes.map(float)),
         },
         GaugeRows {
             name: "last_backup_stored_size_bytes",
-            help: "Size of the newest good backup in the store",
+            help: "Size of the last successful backup in the store",
             rows: last(|status| status.stored_size_bytes.map(float)),
         },
         GaugeRows {
             name: "last_backup_verified",
-            help: "Whether the newest good backup was verified at the level asked for (1) or not (0)",
+            help: "Whether the last successful backup was verified at the requested level (1) or not (0)",
             rows: last(|status| Some(f64::from(u8::from(is_true(&status.conditions, ConditionType::Verified))))),
         },
         GaugeRows {
             name: "last_backup_verification_timestamp_seconds",
-            help: "When the newest good backup was last verified",
+            help: "Time at which the last successful backup was last verified",
             rows: last(|status| status.verification.as_ref().map(|proven| seconds(&proven.time))),
         },
         GaugeRows {
             name: "unusable_archives",
-            help: "Archives that were complete once and are missing or altered now, by schedule and reason",
+            help: "Number of completed backups whose archive is now missing or modified, by schedule and reason",
             rows: unusable
                 .into_iter()
                 .map(|((schedule, reason), count)| (vec![("schedule", schedule), ("reason", reason)], f64::from(count)))
@@ -233,7 +237,7 @@ fn backup_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
         },
         GaugeRows {
             name: "pinned_backups",
-            help: "Backups that are kept for ever, by schedule",
+            help: "Number of pinned backups, by schedule",
             rows: pinned
                 .into_iter()
                 .map(|(schedule, count)| (vec![("schedule", schedule)], f64::from(count)))
@@ -252,39 +256,39 @@ fn location_gauges(stores: &ObjectCaches) -> Vec<GaugeRows> {
     let table: [(&'static str, &'static str, LocationValue); 9] = [
         (
             "location_available",
-            "Whether the location answered its last probe (1) or not (0); absent while unknown",
+            "Whether the location responded to the last probe (1) or not (0); absent while unknown",
             |status| truth(&status.conditions, ConditionType::Available),
         ),
         (
             "location_writable",
-            "Whether the location accepts archives of this cluster (1) or not (0); absent while unknown",
+            "Whether the location accepts backups from this cluster (1) or not (0); absent while unknown",
             |status| truth(&status.conditions, ConditionType::Writable),
         ),
         (
             "location_held_after_restore",
-            "Whether settings that a restore reverted are held in the location (1) or not (0)",
+            "Whether the location has a hold on settings that a restore reverted (1) or not (0)",
             |status| Some(truth(&status.conditions, ConditionType::HeldAfterRestore).unwrap_or(0.0)),
         ),
         (
             "location_last_probe_timestamp_seconds",
-            "When the last answered probe of the location was asked for",
+            "Time at which the last probe that got a response was requested",
             |status| status.last_probe_time.as_ref().map(seconds),
         ),
         ("location_clock_skew_seconds", "The store's clock minus the clock of the agent that probed it", |status| {
             status.clock_skew_seconds.map(float)
         }),
-        ("location_backups", "Archives of this cluster in the location", |status| {
+        ("location_backups", "Number of this cluster's backups in the location", |status| {
             status.backups.as_ref().map(|backups| float(backups.count))
         }),
-        ("location_stored_bytes", "Bytes that the archives of this cluster take in the location", |status| {
+        ("location_stored_bytes", "Total size of this cluster's backups in the location", |status| {
             status.backups.as_ref().map(|backups| float(backups.bytes))
         }),
-        ("location_newest_backup_timestamp_seconds", "Time of the newest archive in the location", |status| {
+        ("location_newest_backup_timestamp_seconds", "Time of the newest backup in the location", |status| {
             status.backups.as_ref().and_then(|backups| backups.newest.as_ref()).map(seconds)
         }),
         (
             "location_full_catalog_timestamp_seconds",
-            "When the archives were last compared with the EtcdBackups",
+            "Time at which all backups in the location were last compared with the EtcdBackup objects",
             |status| status.catalog.as_ref().and_then(|catalog| catalog.full_pass_time.as_ref()).map(seconds),
         ),
     ];

@@ -35,9 +35,9 @@ pub enum WriteKind {
 impl WriteKind {
     const fn words(self) -> &'static str {
         match self {
-            Self::Backup => "new objects are refused, so no backup is made",
-            Self::Status => "status updates are refused, so objects show outdated status",
-            Self::Lease => "the lease is refused, so no operator leads and no backup is made",
+            Self::Backup => "new objects are rejected, so no backups are created",
+            Self::Status => "status updates are rejected, so objects show an outdated status",
+            Self::Lease => "the leader lease is rejected, so the operator has no leader and no backups are created",
         }
     }
 }
@@ -96,9 +96,9 @@ impl OperatorReadiness {
             .filter(|(kind, _)| ResourceKind::REQUIRED.contains(kind))
             .filter_map(|(kind, state)| match state {
                 CacheState::Synced => None,
-                CacheState::Connecting => Some(format!("{kind}: waiting for the API server to list it")),
+                CacheState::Connecting => Some(format!("{kind}: waiting for the API server to list the objects")),
                 CacheState::NotServed => Some(format!(
-                    "{kind}: the API server does not serve it yet; install CRD {}.{}",
+                    "{kind}: the API server does not serve this kind yet; install CRD {}.{}",
                     kind.plural(),
                     lifeboat_crds::GROUP
                 )),
@@ -148,7 +148,7 @@ mod tests {
         ResourceKind::REQUIRED.iter().for_each(|kind| assert!(readiness.note(*kind, CacheState::Synced)));
         readiness.refused(WriteKind::Backup, "webhook x denied it");
         readiness.admitted(WriteKind::Status);
-        assert_eq!(readiness.waits_for(), ["new objects are refused, so no backup is made: webhook x denied it"]);
+        assert_eq!(readiness.waits_for(), ["new objects are rejected, so no backups are created: webhook x denied it"]);
         readiness.admitted(WriteKind::Backup);
         assert_eq!(readiness.waits_for(), Vec::<String>::new());
     }

@@ -53,13 +53,13 @@ pub enum OperatorError {
         source: std::io::Error,
     },
     /// Signals cannot be received.
-    #[error("cannot receive signals: {0}")]
+    #[error("cannot install signal handlers: {0}")]
     Signals(#[source] std::io::Error),
     /// Another operator leads, or the API server is away.
     #[error(transparent)]
     LeadershipLost(#[from] LeadershipLost),
     /// A task that must run for ever ended.
-    #[error("{0} ended unexpectedly")]
+    #[error("{0} stopped unexpectedly")]
     TaskEnded(&'static str),
 }
 

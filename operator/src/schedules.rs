@@ -83,7 +83,7 @@ pub async fn tell_leaderless(client: &Client, stores: &ObjectCaches, words: &str
         let current = own_status(schedule);
         let status = show_leaderless(schedule, words, now());
         if let Err(error) = writer.apply_status(schedule, &current, &status, WritePrecondition::Version).await {
-            tracing::debug!(%error, "the schedule's status could not be updated to say so");
+            tracing::debug!(%error, "cannot report in the schedule's status that the operator has no leader");
             return;
         }
     }

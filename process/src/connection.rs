@@ -29,7 +29,7 @@ pub enum ConnectionError {
     #[error("cannot find the API server: run in a pod with a service account, or set --kubeconfig ({0})")]
     NoConfig(#[from] InferConfigError),
     /// The client cannot be made.
-    #[error("cannot make a client for the API server: {0}")]
+    #[error("cannot create a client for the API server: {0}")]
     Client(#[source] Box<kube::Error>),
 }
 

@@ -9,19 +9,19 @@ use tracing_subscriber::filter::ParseError;
 /// Form of the logs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum LogFormat {
-    /// One JSON object a line.
+    /// One JSON object per line.
     Json,
-    /// For people.
+    /// Human-readable text.
     Text,
 }
 
 /// What is logged, and how: flags of every program.
 #[derive(Clone, Debug, clap::Args)]
 pub struct LogArguments {
-    /// Form of the logs. Without it: text on a terminal, JSON elsewhere.
+    /// Log format. Defaults to text on a terminal, and to JSON otherwise.
     #[arg(long, env = "LIFEBOAT_LOG_FORMAT", value_enum)]
     pub log_format: Option<LogFormat>,
-    /// What is logged, such as `info` or `lifeboat=debug`.
+    /// Log level or filter, such as `info` or `lifeboat=debug`.
     #[arg(long, env = "LIFEBOAT_LOG_LEVEL", default_value = "info")]
     pub log_level: String,
 }

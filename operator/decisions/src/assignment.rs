@@ -57,15 +57,15 @@ pub fn member_obstacle(seen: &TrackedAgent) -> Option<String> {
         return Some("its agent has not reported yet".to_owned());
     };
     if *unchanged_for >= SILENCE {
-        return Some(format!("its agent has been silent for more than {} s", SILENCE.as_secs()));
+        return Some(format!("its agent has not reported for more than {} s", SILENCE.as_secs()));
     }
     if let Some(problem) = &facts.problem {
         return Some(problem.clone());
     }
     match facts.has_leader {
         Some(true) => None,
-        Some(false) => Some("its etcd member sees no leader".to_owned()),
-        None => Some("its etcd member has not been asked yet".to_owned()),
+        Some(false) => Some("its etcd member has no leader".to_owned()),
+        None => Some("its etcd member has not been checked yet".to_owned()),
     }
 }
 
@@ -99,8 +99,8 @@ fn able_agents(members: &[TrackedAgent], owners: Option<&[String]>) -> BTreeSet<
 }
 
 /// What to say where [`choose_opening_agent`] finds none.
-pub(crate) const NO_OPENING_AGENT: &str =
-    "no agent can open backups: set agent.restore.enabled in the chart's values, and check that the agents run";
+pub(crate) const NO_OPENING_AGENT: &str = "no agent can open backups: set agent.restore.enabled in the chart's values, \
+    and check that the agent pods are running";
 
 /// Chooses an agent that opens backups: rather not the leader's, which has more to do, and rather not `previous`.
 pub(crate) fn choose_opening_agent(members: &[TrackedAgent], previous: Option<&NodeName>) -> Option<NodeName> {
@@ -172,8 +172,8 @@ fn preference(seen: &TrackedAgent, wanted: &NodeCriteria<'_>) -> NodePreference 
 fn no_node<'a>(candidates: impl Iterator<Item = &'a TrackedAgent>, wanted: &NodeCriteria<'_>) -> String {
     let NodeCriteria { pinned, owners, policy: _, failed_last: _, spool: _, busy: _, last_used: _ } = wanted;
     let no_owner = || {
-        "this master is not yet an owner of the location, so it may not write there; the next probe of the location \
-         adds it"
+        "this node is not yet an owner of the location, so it is not allowed to write there; the next probe of the \
+         location adds it as an owner"
             .to_owned()
     };
     let hindrance = |seen| member_obstacle(seen).or_else(|| (!may_write(seen, *owners)).then(no_owner));
@@ -183,16 +183,20 @@ fn no_node<'a>(candidates: impl Iterator<Item = &'a TrackedAgent>, wanted: &Node
     match (words.is_empty(), pinned) {
         (false, Some(node)) => {
             format!(
-                "the etcd member of node {node}, which spec.source.nodeName asks for, cannot be read; {}",
+                "the etcd member on node {node} (selected by spec.source.nodeName) cannot be backed up; {}",
                 words.join("; ")
             )
         }
         (false, None) => format!("no etcd member can be backed up; {}", words.join("; ")),
         (true, Some(node)) => format!(
-            "node {node}, which spec.source.nodeName asks for, has no EtcdMember: is it a master, and does its agent \
-             run?"
+            "node {node} (selected by spec.source.nodeName) has no EtcdMember: check that it is a control-plane node \
+             and that its agent pod is running"
         ),
-        (true, None) => "no agent has reported an etcd member yet: do the agents run on the masters?".to_owned(),
+        (true, None) => {
+            "no agent has reported an etcd member yet: check that the agent pods are running on the control-plane \
+             nodes"
+                .to_owned()
+        }
     }
 }
 

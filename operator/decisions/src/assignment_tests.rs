@@ -143,10 +143,10 @@ fn where_no_member_is_healthy_each_ones_problem_is_named() {
         ),
         (
             of(vec![silent(healthy("m0", json!({}))), healthy("m1", json!({"hasLeader": false}))]),
-            vec!["m0: its agent", "m1: its etcd member sees no leader"],
+            vec!["m0: its agent", "m1: its etcd member has no leader"],
         ),
-        (of(vec![member("m0", json!({}))]), vec!["m0: its agent has not reported"]),
-        (of(vec![healthy("m0", json!({"hasLeader": null}))]), vec!["m0: its etcd member has not been asked"]),
+        (of(vec![member("m0", json!({}))]), vec!["m0: its agent has not reported yet"]),
+        (of(vec![healthy("m0", json!({"hasLeader": null}))]), vec!["m0: its etcd member has not been checked"]),
         (
             AssignmentCase { pinned: Some("gone".into()), ..of(three([json!({}), json!({}), json!({})])) },
             vec!["gone", "spec.source.nodeName"],
@@ -156,7 +156,7 @@ fn where_no_member_is_healthy_each_ones_problem_is_named() {
                 pinned: Some("m0".into()),
                 ..of(vec![silent(healthy("m0", json!({}))), healthy("m1", json!({}))])
             },
-            vec!["m0: its agent has been silent"],
+            vec!["m0: its agent has not reported for more than"],
         ),
     ];
     for (case, words) in cases {

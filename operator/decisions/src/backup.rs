@@ -147,9 +147,9 @@ impl<'o> BackupEvaluation<'o> {
             return self.fail(Reason::ArchiveMissing, words);
         }
         if catalog::copied_record(backup).is_some() {
-            let words = "Velero restored this EtcdBackup without its status (label velero.io/restore-name), so it is \
-                 not run again; its archive is listed as a separate EtcdBackup. To back up now, create an EtcdBackup \
-                 without that label";
+            let words = "Velero restored this EtcdBackup without its status (label velero.io/restore-name), so the \
+                backup is not run again. Its archive is listed as a separate EtcdBackup. To back up now, create an \
+                EtcdBackup without that label";
             return self.fail(Reason::Interrupted, words.to_owned());
         }
         self.fix_id();
@@ -158,13 +158,14 @@ impl<'o> BackupEvaluation<'o> {
         }
         if let Some(restored) = self.rewound() {
             let words = format!(
-                "the cluster was restored at {restored}, before this backup had finished; if it stored an archive, \
-                 that is listed as a separate EtcdBackup"
+                "the cluster was restored at {restored}, before this backup had finished; if the backup stored an \
+                 archive, the archive is listed as a separate EtcdBackup"
             );
             return self.fail(Reason::Interrupted, words);
         }
         if let Some(other) = self.superseded_by() {
-            return self.fail(Reason::Superseded, format!("{other}, a later run of the schedule, replaced it"));
+            return self
+                .fail(Reason::Superseded, format!("{other}, a later run of the schedule, replaced this backup"));
         }
         self.run()
     }
@@ -251,7 +252,7 @@ impl<'o> BackupEvaluation<'o> {
             let message = if failed == 1 {
                 error.message.clone()
             } else {
-                format!("{failed} attempts failed; the last: {}", error.message)
+                format!("{failed} attempts failed; last error: {}", error.message)
             };
             self.fail(error.reason(), message)
         })
@@ -279,12 +280,15 @@ impl<'o> BackupEvaluation<'o> {
         match attempt {
             AttemptState::Running(assignment) => {
                 let doing = self.doing(&assignment.node_name);
-                self.fail(Reason::DeadlineExceeded, format!("{words}; last seen: {doing}{}", last.unwrap_or_default()))
+                self.fail(
+                    Reason::DeadlineExceeded,
+                    format!("{words}; last known state: {doing}{}", last.unwrap_or_default()),
+                )
             }
             AttemptState::Assigned(assignment) => {
                 let more = last.unwrap_or_default();
                 let message =
-                    format!("{words}: the agent on {} did not begin to read etcd{more}", assignment.node_name);
+                    format!("{words}: the agent on {} did not start reading etcd{more}", assignment.node_name);
                 self.fail(Reason::DeadlineExceeded, message)
             }
             AttemptState::None | AttemptState::Failed(_) | AttemptState::FailedBefore => {
@@ -323,7 +327,7 @@ impl<'o> BackupEvaluation<'o> {
         let Assignment { node_name, attempt, task: _, time: _ } = assignment;
         if self.status.start_time.is_none() {
             self.status.start_time = self.status.execution.as_ref().map(|execution| execution.start_time.clone());
-            let words = format!("the agent on {node_name} began");
+            let words = format!("the agent on {node_name} started the backup");
             self.events.push(EventDraft::new(EventReason::BackupStarted, words));
         }
         let again = if self.status.attempts.is_empty() { String::new() } else { format!(", attempt {attempt}") };
@@ -338,10 +342,14 @@ impl<'o> BackupEvaluation<'o> {
     /// What the agent on a node is at, by the stage it tells; ones that this version does not know are about etcd.
     fn doing(&self, node_name: &NodeName) -> String {
         match self.status.execution.as_ref().and_then(|execution| execution.stage.as_deref()) {
-            Some("Waiting") => format!("waits for another backup on {node_name} to finish"),
+            Some("Waiting") => format!("waiting for another backup on {node_name} to finish"),
             Some("Preparing") => format!("the agent on {node_name} is checking the location and etcd"),
-            Some("Uploading") => format!("etcd on {node_name} was read; the rest of the archive is being uploaded"),
-            Some("Publishing") => format!("etcd on {node_name} was read; the manifest is being written"),
+            Some("Uploading") => {
+                format!("the snapshot was read from etcd on {node_name}; the rest of the archive is being uploaded")
+            }
+            Some("Publishing") => {
+                format!("the snapshot was read from etcd on {node_name}; manifest.json is being written")
+            }
             Some(_) | None => format!("etcd on {node_name} is being backed up"),
         }
     }
@@ -383,7 +391,7 @@ impl<'o> BackupEvaluation<'o> {
             self.status.attempts.last().zip(retry_time(&self.status, self.now)).filter(|(_, time)| *time > self.now)
         {
             let words = format!(
-                "attempt {} on {} failed: {}; another attempt follows",
+                "attempt {} on {} failed: {}; the backup will be retried",
                 last.attempt, last.node_name, last.error.message
             );
             return BackupTransition::Waits {
@@ -458,14 +466,12 @@ impl<'o> BackupEvaluation<'o> {
             (None, None)
                 if matches!(self.observed.sighting, ArchiveObservation::Missing | ArchiveObservation::Deleted(_)) =>
             {
-                self.fail(Reason::ArchiveMissing, format!("location {place} holds no archive {id}"))
+                self.fail(Reason::ArchiveMissing, format!("location {place} has no backup with ID {id}"))
             }
             (None, None) => BackupTransition::Waits {
                 outcome: ReadyState::waiting(
                     Reason::Pending,
-                    format!(
-                        "waits for the next listing of location {place} (every ten minutes) to find the archive {id}"
-                    ),
+                    format!("waiting for the next listing of location {place} (every ten minutes) to find backup {id}"),
                 ),
                 phase: "Importing",
                 look_again: Timestamp::MAX,

@@ -424,7 +424,7 @@ fn every_situation_looks_as_the_table_says() {
     let mut waiting = observed(slow(60));
     step(&mut waiting, 0);
     step(&mut waiting, 60);
-    assert_shown(&object(&waiting), ExpectedReady::Failed("DeadlineExceeded"), "did not begin");
+    assert_shown(&object(&waiting), ExpectedReady::Failed("DeadlineExceeded"), "did not start reading");
 
     // What this version cannot do.
     let mut unverified = observed(backup(json!({})));
@@ -524,7 +524,7 @@ fn a_record_that_only_calls_itself_imported_fails() {
     step(&mut nothing, 0);
     nothing.sighting = ArchiveObservation::Missing;
     assert_eq!(step(&mut nothing, 1), ["BackupFailed"]);
-    assert_shown(&object(&nothing), ExpectedReady::Failed("ArchiveMissing"), "holds no archive");
+    assert_shown(&object(&nothing), ExpectedReady::Failed("ArchiveMissing"), "has no backup with ID");
     assert!(shows(&object(&nothing), "Failed"));
 }
 
@@ -555,12 +555,12 @@ fn a_backup_follows_what_listings_say_of_its_archive() {
     assert_shown(
         &object(&run),
         ExpectedReady::Failed("ArchiveMissing"),
-        "s3://abc/x/manifest.json, or the data that it names, is gone",
+        "s3://abc/x/manifest.json, or a data file that it refers to, is missing",
     );
     assert!(shows(&object(&run), "Complete") && shows(&object(&run), "Verified"));
     assert_eq!(status(&run).phase.as_deref(), Some("ArchiveMissing"));
     assert_eq!(hear(&mut run, 80, json!({})), Vec::<&str>::new());
-    assert_shown(&object(&run), ExpectedReady::Failed("ArchiveMissing"), "gone");
+    assert_shown(&object(&run), ExpectedReady::Failed("ArchiveMissing"), "missing from location");
     let altered = json!({"corrupt": [{"backupId": id, "message": "it has 7 bytes"}]});
     assert_eq!(hear(&mut run, 90, altered), ["VerificationFailed"]);
     assert_shown(&object(&run), ExpectedReady::Failed("ArchiveCorrupt"), "it has 7 bytes");
@@ -579,7 +579,7 @@ fn an_archive_of_a_location_that_leads_elsewhere_now_is_not_called_gone() {
     agent_says(&mut run, Some(archive("Content")));
     step(&mut run, 50);
     let id = status(&run).backup_id.clone().unwrap();
-    for (root, words) in [("s3://abc/x", "is gone"), ("s3://abc/other", "leads elsewhere now, to s3://abc/other")] {
+    for (root, words) in [("s3://abc/x", "is missing"), ("s3://abc/other", "now points to s3://abc/other")] {
         let mut seen = run.clone();
         seen.sighting = ArchiveObservation::of(&run.backup, &listed(json!({"missing": [id], "root": root})));
         assert_eq!(step(&mut seen, 60), ["ArchiveMissing"]);
@@ -597,11 +597,11 @@ fn an_archive_of_a_store_that_a_location_led_to_before_is_not_called_gone() {
     let id = status(&run).backup_id.clone().unwrap();
     let week = 7 * 24 * 3_600;
     for (changed, listed_at, words) in [
-        (Some(100), None, "leads elsewhere now, to the store https://new.example"),
-        (Some(100), Some(200), "leads elsewhere now, to the store https://new.example"),
-        (Some(100), Some(200 + week), "is gone"),
-        (Some(-100), Some(200), "is gone"),
-        (None, None, "is gone"),
+        (Some(100), None, "now points to the store https://new.example"),
+        (Some(100), Some(200), "now points to the store https://new.example"),
+        (Some(100), Some(200 + week), "is missing"),
+        (Some(-100), Some(200), "is missing"),
+        (None, None, "is missing"),
     ] {
         let mut location = listed(json!({"missing": [id], "root": "s3://abc/x"}));
         let status = location.status.as_mut().unwrap();

@@ -18,8 +18,8 @@ use lifeboat_crds::Reason;
 pub enum CronScheduleError {
     /// There are not five fields.
     #[error(
-        "schedule {expression:?} has {count} fields: write five fields (minute, hour, day of month, month, day of \
-         week), such as {instead:?}; there is no field for seconds"
+        "schedule {expression:?} has {count} fields: use five fields (minute, hour, day of month, month, day of week), \
+         such as {instead:?}; there is no field for seconds"
     )]
     FieldCount {
         /// What was written.
@@ -31,8 +31,8 @@ pub enum CronScheduleError {
     },
     /// Runs at a distance from the last one have no times that anybody could expect them at.
     #[error(
-        "schedule {expression:?}: @every is not supported, because its times would depend on when the schedule was \
-         made; write fixed times, such as {instead:?}"
+        "schedule {expression:?}: @every is not supported, because the run times would depend on when the schedule was \
+         created; use fixed times, such as {instead:?}"
     )]
     Every {
         /// What was written.
@@ -42,7 +42,8 @@ pub enum CronScheduleError {
     },
     /// The zone has a field of its own.
     #[error(
-        "schedule {expression:?} begins with a time zone: write spec.timeZone: {zone}, and spec.schedule: {rest:?}"
+        "schedule {expression:?} starts with a time zone: instead, set spec.timeZone: {zone}, and spec.schedule: \
+         {rest:?}"
     )]
     ZonePrefix {
         /// What was written.
@@ -58,7 +59,7 @@ pub enum CronScheduleError {
     )]
     Nickname(String),
     /// A field is wrong.
-    #[error("schedule {expression:?}: the {field} {token:?} is wrong: {words}")]
+    #[error("schedule {expression:?}: the {field} {token:?} is invalid: {words}")]
     Field {
         /// What was written.
         expression: String,
@@ -78,7 +79,7 @@ pub enum CronScheduleError {
     },
     /// No such zone.
     #[error(
-        "time zone {zone:?} is not known: use an IANA name such as {instead}; its data is compiled into the operator"
+        "time zone {zone:?} is not in the operator's built-in time zone database: use an IANA name such as {instead}"
     )]
     Zone {
         /// What was written.
@@ -87,7 +88,7 @@ pub enum CronScheduleError {
         instead: String,
     },
     /// No date matches.
-    #[error("schedule {0:?} never fires: it names a date that does not exist")]
+    #[error("schedule {0:?} never runs: it specifies a date that does not exist")]
     NeverFires(String),
 }
 

@@ -173,14 +173,19 @@ fn remarks(
     let is_read_only = spec.access_mode == AccessMode::ReadOnly;
     let notes = [
         must_be_retrieved.then(|| {
-            "archives in this spec.s3.storageClass must be retrieved first, which delays a restore by hours".to_owned()
+            "backups in this spec.s3.storageClass must be retrieved before they can be read, which delays a restore by \
+             hours"
+                .to_owned()
         }),
         keeps_versions.then(|| {
-            "the bucket keeps versions: deleted backups take space until a lifecycle rule removes old versions"
+            "the bucket has versioning enabled: deleted backups use space until a lifecycle rule removes old versions"
                 .to_owned()
         }),
         status.settings.as_ref().and_then(|report| report.error.as_ref()).map(|error| {
-            format!("settings.json cannot be written, so a restore may revert recent changes without a hold: {error}")
+            format!(
+                "settings.json cannot be written, so a restore could revert recent changes to the settings without \
+                 Lifeboat placing a hold on them: {error}"
+            )
         }),
         if is_read_only { None } else { listing::former_schedules_note(former) },
     ];
@@ -240,13 +245,14 @@ fn note_endpoint(status: &mut EtcdBackupLocationStatus, spec: &EtcdBackupLocatio
 /// Why nothing can be heard of the location, where that is so.
 fn unanswered_words(has_agent: bool, unanswered: i32) -> Option<String> {
     if !has_agent {
-        let words = "no agent is available to probe the location: do the agents run on the masters?";
+        let words = "no agent is available to probe the location: check that the agent pods are running on the \
+            control-plane nodes";
         return Some(words.to_owned());
     }
     (unanswered >= UNANSWERED).then(|| {
         format!(
-            "the agents did not answer the last {UNANSWERED} or more requests to probe or list the location: see the \
-             logs of the agents"
+            "the agents did not respond to the last {UNANSWERED} or more requests to probe or list the location: check \
+             the logs of the agent pods"
         )
     })
 }

@@ -28,7 +28,7 @@ fn archives_of_schedules_that_are_no_more_are_told_of() {
     assert_shown(
         &object(&bucket),
         ExpectedReady::Current("Accepted"),
-        "archives of deleted schedules: 42 (nightly, weekly)",
+        "backups of deleted schedules: 42 (nightly, weekly)",
     );
     assert_shown(&object(&bucket), ExpectedReady::Current("Accepted"), "backup retention --schedule nightly");
 }
@@ -519,11 +519,11 @@ fn what_a_listing_leaves_over_is_done_by_the_next_at_once() {
     let decision = step(&mut bucket, 31);
     assert_eq!(decision.status.catalog.unwrap().full_pass_time.unwrap().0, at(26));
     assert_eq!(decision.events[0].reason, EventReason::ArchiveOrphaned);
-    assert!(decision.events[0].note.contains("left alone: a, b"), "{:?}", decision.events);
+    assert!(decision.events[0].note.contains("ignored: a, b"), "{:?}", decision.events);
     assert_shown(
         &object(&bucket),
         ExpectedReady::Current("Accepted"),
-        "2 objects belong to no backup and are left alone: a, b",
+        "2 objects do not belong to any backup and are ignored: a, b",
     );
     // A listing of what is new says nothing of the rest.
     bucket.newest_completion = Some(at(40));
@@ -565,7 +565,7 @@ fn losses_that_are_left_over_wait_a_minute_and_are_spoken_of() {
     bucket.execution_unchanged_for = Duration::from_secs(10);
     step(&mut bucket, 30);
     assert_eq!(attempt(&bucket).1, 2, "not at once");
-    assert_shown(&object(&bucket), ExpectedReady::Current("Accepted"), "was the bucket emptied");
+    assert_shown(&object(&bucket), ExpectedReady::Current("Accepted"), "whether the bucket was emptied");
     bucket.execution_unchanged_for = Duration::from_secs(42);
     step(&mut bucket, 62);
     assert_eq!((attempt(&bucket).1, task(&bucket)), (3, Task::Catalog));
@@ -604,7 +604,7 @@ fn a_silent_agent_is_passed_over_and_unanswered_probes_make_the_location_unknown
         assert_eq!(attempt(&bucket).0, expected);
     }
     step(&mut bucket, second + 1);
-    assert_shown(&object(&bucket), ExpectedReady::Unknown("AgentUnavailable"), "did not answer");
+    assert_shown(&object(&bucket), ExpectedReady::Unknown("AgentUnavailable"), "did not respond");
     agent_says(&mut bucket, second + 2, Some(good()));
     step(&mut bucket, second + 3);
     assert_shown(&object(&bucket), ExpectedReady::Current("Accepted"), "");

@@ -48,8 +48,8 @@ fn judge(member: &EtcdMember, unchanged_for: Duration, agreements: &[MemberAgree
     };
     if unchanged_for >= SILENCE {
         let words = format!(
-            "the agent on {node} has been silent for more than {} s: is that master up, and is its agent's pod \
-             running?",
+            "the agent on {node} has not reported for more than {} s: check that the node is up and that its agent pod \
+             is running",
             SILENCE.as_secs()
         );
         return ReadyState::waiting(Reason::AgentUnavailable, words);
@@ -65,9 +65,11 @@ fn judge(member: &EtcdMember, unchanged_for: Duration, agreements: &[MemberAgree
         facts.divergence.as_ref().filter(|found| !is_over(found))
     {
         let words = format!(
-            "members of etcd hold different data at revision {revision}: {}; seen at {} by the agent on {node}. \
-             Compare `etcdctl endpoint hashkv --cluster`, find out which members are right, and re-initialise the \
-             others, one at a time. This clears once a backup with verification Members finds them equal",
+            "etcd members have different data at revision {revision}: {} (detected at {} by the agent on {node}). Run \
+             `etcdctl endpoint hashkv --cluster` and find out which members have the correct data. Then repair the \
+             others, one at a time, with `kubectl lifeboat member repair NODE`. This condition clears when a backup \
+             with verification level Members finds that the members have the same data. See \
+             docs/how-to/compare-members.md",
             members.join(", "),
             time.0,
         );
@@ -77,9 +79,9 @@ fn judge(member: &EtcdMember, unchanged_for: Duration, agreements: &[MemberAgree
         Some(true) => ReadyState::current(ReadyReason::Accepted, healthy_words(node, &facts.alarms, &facts.errors)),
         Some(false) => ReadyState::failing_for_now(
             Reason::NoHealthyMember,
-            format!("etcd on {node} sees no leader: are most of the other members running?"),
+            format!("etcd on {node} has no leader: check that a majority of the etcd members are running"),
         ),
-        None => ReadyState::waiting(Reason::Pending, format!("etcd on {node} has not been asked yet")),
+        None => ReadyState::waiting(Reason::Pending, format!("etcd on {node} has not been checked yet")),
     }
 }
 
@@ -125,10 +127,10 @@ mod tests {
             facts
         };
         let table = [
-            (json!({}), 0, ExpectedReady::Unknown("Pending"), "has not reported"),
+            (json!({}), 0, ExpectedReady::Unknown("Pending"), "has not reported yet"),
             (beat(json!({})), 0, ExpectedReady::Current("Accepted"), "healthy"),
             (beat(json!({})), 89, ExpectedReady::Current("Accepted"), "healthy"),
-            (beat(json!({})), 90, ExpectedReady::Unknown("AgentUnavailable"), "silent"),
+            (beat(json!({})), 90, ExpectedReady::Unknown("AgentUnavailable"), "has not reported for more than"),
             (beat(json!({"problem": "connection refused"})), 0, ExpectedReady::Troubled("NoHealthyMember"), "etcd"),
             (
                 beat(json!({"problem": "connection refused"})),

@@ -156,7 +156,7 @@ fn while_the_newest_run_failed_keep_last_holds_against_age() {
         RetentionInput { holdings: &holdings, policy: &policy, zone: &TimeZone::UTC, newest_run: NewestRun::Failed };
     assert_eq!(
         words(&judge_archives(&judged, NOW.parse().unwrap())),
-        ["minimum healthy 1", "the newest run failed: the last 2 stay", "-older than 10 days"]
+        ["minimum healthy 1", "the newest run failed, so the last 2 are kept", "-older than 10 days"]
     );
 }
 

@@ -95,7 +95,7 @@ pub fn decide_schedule(observed: &ObservedSchedule<'_>, now: Timestamp) -> Sched
     let (outcome, due) = match refusal.as_ref().filter(|_| !due.create.is_empty()) {
         // What was due still is.
         Some(words) => {
-            let words = format!("no backup can be made: {words}");
+            let words = format!("no backup can be created: {words}");
             let due = DueRuns { is_held: true, ..DueRuns::none_due(observed, now) };
             (ReadyState::failing_for_now(Reason::WriteRefused, words), due)
         }
@@ -154,7 +154,7 @@ pub fn show_leaderless(schedule: &EtcdBackupSchedule, words: &str, now: Timestam
     let kept = before.conditions.iter().filter_map(ConditionDraft::of_condition);
     let mut shown: Vec<ConditionDraft> =
         kept.filter(|shown| ![Ready, Reconciling, Stalled].contains(&shown.type_)).collect();
-    let words = format!("no operator can lead (take the leader lease), so no backup is made: {words}");
+    let words = format!("no operator replica can acquire the leader lease, so no backups are created: {words}");
     shown.extend(ReadyState::failing_for_now(Reason::WriteRefused, words).shown());
     let generation = schedule.metadata.generation.unwrap_or(0);
     let conditions = merge_conditions(&before.conditions, &shown, generation, now);
@@ -265,15 +265,20 @@ impl ObjectiveStatus {
         let ends = after(success.unwrap_or(created), objective);
         let limit = human_duration(objective);
         let shown = match (success, now <= ends) {
-            (Some(_), true) => {
-                ConditionDraft::new(type_, true, Reason::Succeeded, format!("the last success is younger than {limit}"))
+            (Some(_), true) => ConditionDraft::new(
+                type_,
+                true,
+                Reason::Succeeded,
+                format!("the last successful backup is less than {limit} old"),
+            ),
+            (None, true) => {
+                ConditionDraft::new(type_, ConditionStatus::Unknown, Reason::Pending, "no backup has succeeded yet")
             }
-            (None, true) => ConditionDraft::new(type_, ConditionStatus::Unknown, Reason::Pending, "no success yet"),
             (Some(_), false) => ConditionDraft::new(
                 type_,
                 false,
                 Reason::DeadlineExceeded,
-                format!("the last success is older than {limit}"),
+                format!("the last successful backup is more than {limit} old"),
             ),
             (None, false) => {
                 let words = format!("no backup has succeeded since the schedule was created, more than {limit} ago");
@@ -288,8 +293,11 @@ impl ObjectiveStatus {
 
 fn suspended(is_suspended: bool) -> ConditionDraft {
     // Whether runs are started is for Ready to say.
-    let words =
-        if is_suspended { "no runs are started; the annotation run-now still starts one" } else { "not suspended" };
+    let words = if is_suspended {
+        "no scheduled runs are started; you can still start a run with the run-now annotation"
+    } else {
+        "not suspended"
+    };
     ConditionDraft::new(ConditionType::Suspended, is_suspended, Reason::Accepted, words)
 }
 

@@ -871,7 +871,7 @@ fn slots_without_a_run_are_counted_where_events_are_gone_after_an_hour() {
     step(&mut nightly, 4 * PERIOD);
     let left_out = missed(&nightly).unwrap();
     assert_eq!((left_out.count, left_out.time.0), (3, at(4 * PERIOD)));
-    assert!(left_out.message.contains("nightly-20261125060000 has not begun yet"), "{left_out:?}");
+    assert!(left_out.message.contains("nightly-20261125060000 has not started yet"), "{left_out:?}");
     step(&mut nightly, 4 * PERIOD + 600);
     assert_eq!(missed(&nightly), Some(left_out));
 }
@@ -964,7 +964,7 @@ fn a_schedule_that_nobody_decides_upon_says_why_and_keeps_what_is_known() {
     let status = show_leaderless(&nightly.schedule, "failed calling webhook \"x\"", at(60));
     assert_eq!(status.next_run_time, before.next_run_time);
     nightly.schedule.status = Some(status.clone());
-    assert_shown(&object(&nightly), ExpectedReady::Troubled("WriteRefused"), "no operator can lead");
+    assert_shown(&object(&nightly), ExpectedReady::Troubled("WriteRefused"), "can acquire the leader lease");
     assert!(condition(&object(&nightly), "WithinObjective").is_some());
     assert_eq!(show_leaderless(&nightly.schedule, "failed calling webhook \"x\"", at(90)), status, "said once");
     step(&mut nightly, 120);

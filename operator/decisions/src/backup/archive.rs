@@ -69,7 +69,10 @@ pub(super) fn describe(status: &EtcdBackupStatus) -> String {
     let level = status.verification.as_ref().map(|proven| format!(", verified at level {}", proven.level.as_str()));
     let alarms = match &status.alarms[..] {
         [] => String::new(),
-        alarms => format!("; etcd had raised the alarm {}, which a restore brings back", alarms.join(" and ")),
+        alarms => format!(
+            "; etcd had raised the alarm {}, and restoring this backup also restores the alarm",
+            alarms.join(" and ")
+        ),
     };
     format!(
         "backed up {}{}{}{} in {}{alarms}",
@@ -77,7 +80,7 @@ pub(super) fn describe(status: &EtcdBackupStatus) -> String {
         revision.unwrap_or_default(),
         size.unwrap_or_default(),
         level.unwrap_or_default(),
-        status.duration.as_deref().unwrap_or("no time"),
+        status.duration.as_deref().unwrap_or("an unknown time"),
     )
 }
 
@@ -113,6 +116,6 @@ pub(super) fn verified(asked: VerificationLevel, proven: Option<&ArchiveVerifica
     let shortfall = proven.and_then(|proven| proven.shortfall.as_ref());
     let why = shortfall.map(|shortfall| format!(": {}", shortfall.message)).unwrap_or_default();
     let reason = shortfall.map_or(Reason::VerificationFailed, TaskError::reason);
-    let words = format!("level {} was asked for and {level} reached{why}", asked.as_str());
+    let words = format!("verification level {} was requested, but the level reached is {level}{why}", asked.as_str());
     ConditionDraft::new(ConditionType::Verified, false, reason, words)
 }

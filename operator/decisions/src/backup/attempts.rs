@@ -36,12 +36,12 @@ pub(super) fn attempt_state(status: &EtcdBackupStatus, unchanged_for: Duration) 
     let execution = status.execution.as_ref().filter(|execution| execution.is_of(&assignment));
     match execution.map(|execution| execution.result.as_ref()) {
         Some(Some(result)) => AttemptState::Failed(result.error.clone().unwrap_or_else(|| {
-            TaskError::new(Reason::SnapshotFailed, "the agent reported neither an archive nor an error")
+            TaskError::new(Reason::SnapshotFailed, "the agent reported neither a backup nor an error")
         })),
         Some(None) | None if unchanged_for >= SILENCE => {
             let words = format!(
-                "the agent on {} did not report for {} s during the backup: is that master up, and is its agent's \
-                 pod running?",
+                "the agent on {} did not report for {} s during the backup: check that the node is up and that its \
+                 agent pod is running",
                 assignment.node_name,
                 SILENCE.as_secs()
             );

@@ -140,7 +140,8 @@ pub(super) fn not_an_import(backup: &EtcdBackup) -> Option<String> {
     let id = imported_id(backup)?;
     let invalid = id.parse::<BackupId>().err()?;
     Some(format!(
-        "the annotation {} marks a record of an archive found in the bucket: {invalid}; create the backup without it",
+        "the annotation {} is only for backups that Lifeboat imports from a location, and its value is invalid: \
+         {invalid}; create the EtcdBackup without this annotation",
         label::IMPORTED
     ))
 }
@@ -167,8 +168,8 @@ pub(super) fn archive_state_change(
     match sighting {
         ArchiveObservation::Missing if told != Some(Reason::ArchiveMissing) => {
             let words = format!(
-                "{place}, or the data that it names, is gone from location {}: put it back, and the next listing \
-                 finds it; or delete this EtcdBackup",
+                "{place}, or a data file that it refers to, is missing from location {}. If you put the file back, \
+                 the next listing of the location finds it. Otherwise, delete this EtcdBackup",
                 backup.spec.location_ref.name
             );
             let event = EventDraft::new(EventReason::ArchiveMissing, words.clone());
@@ -177,9 +178,9 @@ pub(super) fn archive_state_change(
         }
         ArchiveObservation::Elsewhere(root) if told != Some(Reason::ArchiveMissing) => {
             let words = format!(
-                "location {} leads elsewhere now, to {root}; this archive is at {place}, and was not touched. Change \
-                 the location back, and the next listing finds it; or create another location that leads there, and \
-                 delete this EtcdBackup",
+                "location {} now points to {root}. This backup is stored at {place} and was not modified. If you \
+                 change the location back, the next listing finds the backup. Alternatively, create another location \
+                 that points to where the backup is stored, and delete this EtcdBackup",
                 backup.spec.location_ref.name
             );
             let event = EventDraft::new(EventReason::ArchiveMissing, words.clone());
@@ -187,7 +188,7 @@ pub(super) fn archive_state_change(
             Some(ArchiveStateChange { outcome, phase: "ArchiveMissing", event: Some(event) })
         }
         ArchiveObservation::Corrupt(what) if told != Some(Reason::ArchiveCorrupt) => {
-            let words = format!("{place} is not the archive that was written: {what}");
+            let words = format!("{place} has changed since it was written: {what}");
             let event = EventDraft::new(EventReason::VerificationFailed, words.clone());
             let outcome = ReadyState::failed(Reason::ArchiveCorrupt, words);
             Some(ArchiveStateChange { outcome, phase: "ArchiveCorrupt", event: Some(event) })

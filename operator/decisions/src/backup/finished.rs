@@ -104,7 +104,7 @@ impl<'o> FinishedBackupEvaluation<'o> {
             | ArchiveObservation::Recovered => return None,
         };
         let name = self.backup().metadata.name.clone().unwrap_or_default();
-        let words = format!("{name}: the archive was deleted{cause}");
+        let words = format!("{name}: the backup was deleted{cause}");
         let status = EtcdBackupStatus { execution: None, ..self.status.clone() };
         let events = vec![EventDraft::new(EventReason::BackupExpired, words).about(name)];
         Some(BackupDecision { status, events, requeue_after: None, record: RecordDisposition::Goes })
@@ -168,9 +168,9 @@ impl<'o> FinishedBackupEvaluation<'o> {
         match errand {
             FollowUpTask::Delete => {
                 let event = (error.reason() == Reason::RetentionHeld).then_some(EventReason::RetentionHeld);
-                self.note(event, format!("the archive could not be deleted: {message}"));
+                self.note(event, format!("the backup could not be deleted: {message}"));
             }
-            FollowUpTask::Verify => self.note(None, format!("the archive could not be verified again: {message}")),
+            FollowUpTask::Verify => self.note(None, format!("the backup could not be verified again: {message}")),
             FollowUpTask::Pin => self.note(None, format!("the pin could not be changed: {message}")),
         }
     }

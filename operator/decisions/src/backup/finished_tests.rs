@@ -128,7 +128,7 @@ fn a_record_whose_archive_was_deleted_on_purpose_goes() {
     let BackupDecision { status: _, events, requeue_after: _, record } = decide_backup(&observed, at(10));
     assert_eq!(record, RecordDisposition::Goes);
     assert_eq!(events.iter().map(|event| event.reason).collect::<Vec<_>>(), [EventReason::BackupExpired]);
-    assert!(events[0].note.contains("nightly-1: the archive was deleted by `lifeboat backup delete`"), "{events:?}");
+    assert!(events[0].note.contains("nightly-1: the backup was deleted by `lifeboat backup delete`"), "{events:?}");
 }
 
 #[test]
@@ -194,7 +194,7 @@ fn a_wrong_value_deletes_nothing_and_says_which_is_right() {
     let mut observed = finished(json!({}));
     annotate(&mut observed, label::DELETE_ARCHIVE, Some("yes"));
     assert_eq!(step(&mut observed, 10), (vec!["RetentionHeld"], None));
-    assert!(message(&observed, "Ready").unwrap().contains(&format!("must say {ID}")));
+    assert!(message(&observed, "Ready").unwrap().contains(&format!("set it to the backup ID {ID}")));
     assert_shown(&object(&observed), ExpectedReady::Current("Succeeded"), "nothing was deleted");
     annotate(&mut observed, label::DELETE_ARCHIVE, None);
     step(&mut observed, 20);
@@ -207,7 +207,7 @@ fn delete_archive_works_whatever_the_policy_says_but_not_against_a_pin() {
     annotate(&mut observed, label::DELETE_ARCHIVE, Some(ID));
     annotate(&mut observed, label::PIN, Some("audit"));
     assert_eq!(step(&mut observed, 10), (vec!["RetentionHeld"], Some((Task::Pin, 2))));
-    assert!(message(&observed, "Complete").unwrap().contains("pinned (audit); remove the pin first"));
+    assert!(message(&observed, "Complete").unwrap().contains("pinned (audit). To delete it, first unpin it"));
     answer(&mut observed, pin(Some("audit")));
     step(&mut observed, 20);
     // Somebody unpins it much later, and thinks of nothing else.
@@ -215,7 +215,7 @@ fn delete_archive_works_whatever_the_policy_says_but_not_against_a_pin() {
     assert_eq!(step(&mut observed, 30), (vec![], Some((Task::Pin, 3))));
     answer(&mut observed, pin(None));
     assert_eq!(step(&mut observed, 40), (vec![], None), "what was refused does not come true");
-    assert!(message(&observed, "Ready").unwrap().contains("set it again once this message is gone"));
+    assert!(message(&observed, "Ready").unwrap().contains("wait until this message disappears, and set"));
     assert!(!crate::retention::is_deletion_requested(&observed.backup), "nor for the agent");
     annotate(&mut observed, label::DELETE_ARCHIVE, None);
     step(&mut observed, 50);

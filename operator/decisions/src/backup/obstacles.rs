@@ -66,7 +66,7 @@ fn obstacle_at(location: &EtcdBackupLocation, name: &str, first_seen: Timestamp,
     let Some(ready) = ready.filter(|ready| is_current && ready.reason != Reason::Pending.as_str()) else {
         // Its first probe is under way. Whatever that finds is better known before a try is spent.
         let look_again = after(first_seen, GRACE);
-        let words = format!("waits for the first probe of location {name}");
+        let words = format!("waiting for the first probe of location {name}");
         return if look_again > now {
             BackupObstacle::Passing { outcome: ReadyState::waiting(Reason::Pending, words), look_again }
         } else {
@@ -83,7 +83,8 @@ fn obstacle_at(location: &EtcdBackupLocation, name: &str, first_seen: Timestamp,
         return if was_tried || look_again <= now {
             BackupObstacle::Final(TaskError::new(reason, words))
         } else {
-            let words = format!("{words}; the location is probed once more before this backup fails");
+            let words =
+                format!("{words}; the location is probed once more, and this backup fails if the problem persists");
             BackupObstacle::Passing { outcome: ReadyState::failing_for_now(reason, words), look_again }
         };
     }

@@ -110,18 +110,20 @@ pub(super) fn for_field(index: usize, token: &str) -> Option<String> {
     let name = token.split(|c: char| !c.is_ascii_alphabetic()).find(|run| !run.is_empty());
     let other = name.and_then(fields::field_of_name).filter(|other| *other != index);
     if token.contains(['"', '\'']) {
-        Some("leave the quotes out of it".to_owned())
+        Some("remove the quotes".to_owned())
     } else if token.contains(['\u{2013}', '\u{2014}']) {
-        Some("that is a dash; write a hyphen".to_owned())
+        Some("it contains a typographic dash; use a hyphen (-)".to_owned())
     } else if let Some(other) = other {
         let place = if other == 3 {
-            "a month, and belongs to the fourth field"
+            "a month, and belongs in the fourth field"
         } else {
-            "a day of the week, and belongs to the fifth"
+            "a day of the week, and belongs in the fifth field"
         };
         Some(format!("{} is {place}", name.unwrap_or_default()))
     } else if token.starts_with('H') {
-        Some("write a number in place of H; spec.jitterSeconds spreads the runs of several schedules".to_owned())
+        Some(
+            "use a number instead of H; to spread out the runs of several schedules, set spec.jitterSeconds".to_owned(),
+        )
     } else {
         range(index, token)
     }
@@ -135,7 +137,7 @@ fn range(index: usize, token: &str) -> Option<String> {
     })?;
     let (least, greatest) = fields::bounds(index);
     (first <= greatest && last >= least)
-        .then(|| format!("a range cannot go beyond the end; write {first}-{greatest},{least}-{last}"))
+        .then(|| format!("a range cannot wrap around; use {first}-{greatest},{least}-{last}"))
 }
 
 /// A zone of which the name's end was written, or which was written as a distance from UTC; else examples.
@@ -153,7 +155,7 @@ pub(super) fn for_zone(written: &str) -> String {
     let hours = distance.strip_suffix(":00").unwrap_or(distance).parse::<i8>().ok();
     match hours.filter(|hours| (-12..=14).contains(hours) && *hours != 0) {
         // The sign is the other way round there.
-        Some(hours) => format!("Etc/GMT{:+} for {hours:+} hours all year, or the zone of a city", -hours),
+        Some(hours) => format!("Etc/GMT{:+} for a fixed offset of {hours:+} hours, or the time zone of a city", -hours),
         None => jiff::tz::db()
             .available()
             .map(|name| name.as_str().to_owned())

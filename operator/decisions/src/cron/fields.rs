@@ -47,7 +47,7 @@ pub(super) fn parse(fields: &[String; 5]) -> Result<Cron, CronError> {
     // The parser reads a name in whichever field it stands: `0 3 * MON *` would be January.
     let is_foreign = |c: &char| c.is_alphabetic() && !['L', 'W'].contains(&c.to_ascii_uppercase());
     if let Some(letter) = fields.iter().flat_map(|field| field.chars()).find(is_foreign) {
-        return Err(CronError::IllegalCharacters(format!("{letter:?} has no meaning there")));
+        return Err(CronError::IllegalCharacters(format!("{letter:?} is not valid in this field")));
     }
     let parser = CronParser::builder().seconds(Seconds::Disallowed).year(Year::Disallowed).build();
     // What stands beside a star counts for nothing, and must be right all the same.

@@ -36,8 +36,8 @@ pub(super) fn disagreement(sights: &[DirectoryView]) -> Option<String> {
     let (most, others) = groups.split_first().filter(|(_, others)| !others.is_empty())?;
     let (most, others) = (most.join(", "), others.concat().join(", "));
     Some(format!(
-        "{others} and {most} see different directories here, and so different archives: the same file system must be \
-         mounted on every master (agent.directories in the chart's values)"
+        "{others} and {most} see different directories for this location, and therefore different backups: mount the \
+         same file system on every control-plane node (agent.directories in the chart's values)"
     ))
 }
 

@@ -81,12 +81,12 @@ fn note_of(report: &CatalogReport) -> Option<String> {
     let unreadable = (report.unreadable > 0).then(|| {
         let example = |AlteredArchive { backup_id, message }: &AlteredArchive| format!("{backup_id}: {message}");
         let examples: Vec<String> = report.unreadable_examples.iter().map(example).collect();
-        format!("{} archives cannot be shown as backups: {}", report.unreadable, examples.join("; "))
+        format!("{} archives cannot be imported as EtcdBackups: {}", report.unreadable, examples.join("; "))
     });
     let lost = (report.has_more && !report.missing.is_empty()).then(|| {
         format!(
-            "at least {} backups have no archive here any more; more are marked as missing every minute: was the \
-             bucket emptied, or was the prefix changed?",
+            "at least {} backups are missing from this location, and more are marked as missing every minute: check \
+             whether the bucket was emptied or the prefix was changed",
             report.missing.len()
         )
     });
@@ -96,14 +96,14 @@ fn note_of(report: &CatalogReport) -> Option<String> {
 
 fn orphan_words(report: &CatalogReport) -> String {
     let examples = report.orphan_examples.join(", ");
-    format!("{} objects belong to no backup and are left alone: {examples}", report.orphans)
+    format!("{} objects do not belong to any backup and are ignored: {examples}", report.orphans)
 }
 
 /// What the last listing left to say, for the message of Ready.
 pub(super) fn describe(pass: Option<&CatalogPass>) -> Option<String> {
     let CatalogPass { pass_id: _, time: _, full_pass_time: _, note, orphans: _, error } = pass?;
     match error {
-        Some(error) => Some(format!("its archives could not be listed: {}", error.message)),
+        Some(error) => Some(format!("its backups could not be listed: {}", error.message)),
         None => note.clone(),
     }
 }
@@ -115,8 +115,8 @@ pub(super) fn former_schedules_note(former: &BTreeMap<String, usize>) -> Option<
     let names: Vec<&str> = former.keys().take(NAMED_SCHEDULES).map(String::as_str).collect();
     let more = if former.len() > NAMED_SCHEDULES { " and others" } else { "" };
     Some(format!(
-        "archives of deleted schedules: {number} ({}{more}). They stay until somebody deletes them: on a master, \
-         `lifeboat backup retention --schedule {first} --keep-last 7 --location FILE` shows what would be deleted",
+        "backups of deleted schedules: {number} ({}{more}). They are kept until you delete them. To preview a cleanup, \
+         run `lifeboat backup retention --schedule {first} --keep-last 7 --location FILE` on a control-plane node",
         names.join(", ")
     ))
 }
@@ -128,7 +128,7 @@ pub(super) fn imports_event(before: &EtcdBackupLocationStatus) -> Option<EventDr
     let is_news = before.catalog.as_ref().is_none_or(|pass| pass.pass_id != report.pass_id);
     is_news.then(|| {
         let note =
-            format!("{} archives without an EtcdBackup were found in the location and imported", report.imported);
+            format!("{} backups without an EtcdBackup object were found in the location and imported", report.imported);
         EventDraft::new(EventReason::BackupImported, note)
     })
 }

@@ -13,7 +13,7 @@ use crate::conditions::{ConditionDraft, ReadyReason, ReadyState};
 
 /// Said for as long as the annotation is there: it is in etcd, and so in every backup.
 const REMOVE_TAKE_OVER: &str = "; remove the annotation etcd.lifeboat.dev/take-over now: a cluster restored from a \
-    backup that holds it would take the prefix over too";
+    backup that contains the annotation would also take over the prefix";
 
 /// How a location stands.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -123,10 +123,10 @@ impl LocationHealth {
                         Writable,
                         false,
                         Reason::Accepted,
-                        "accessMode is ReadOnly: writing was not tried",
+                        "accessMode is ReadOnly, so writing was not tested",
                     )
                 } else {
-                    let words = format!("the last probe wrote and read back{more}");
+                    let words = format!("the last probe wrote test data and read it back{more}");
                     ConditionDraft::new(Writable, true, Reason::Accepted, words)
                 });
                 shown
@@ -176,7 +176,10 @@ fn available(words: &str, pass: Option<&CatalogPass>) -> ConditionDraft {
     let orphans = pass.map_or(0, |pass| pass.orphans);
     let (reason, words) = match orphans {
         ..=0 => (Reason::Accepted, words.to_owned()),
-        _ => (Reason::ArchiveOrphaned, format!("{words}; {orphans} objects in it belong to no backup (see Ready)")),
+        _ => (
+            Reason::ArchiveOrphaned,
+            format!("{words}; {orphans} objects in the location do not belong to any backup (see the Ready condition)"),
+        ),
     };
     ConditionDraft::new(ConditionType::Available, true, reason, words)
 }

@@ -257,9 +257,9 @@ fn holding_of(
     let worth = match away {
         Some(words) => ArchiveHealth::NotCounted(words.clone()),
         // Ranked first until then, it would push real ones out.
-        None if slot > horizon(now) => {
-            ArchiveHealth::NotCounted("its scheduled time is in the future by the operator's clock".to_owned())
-        }
+        None if slot > horizon(now) => ArchiveHealth::NotCounted(
+            "its scheduled time is in the future according to the operator's clock".to_owned(),
+        ),
         None => worth_of(backup),
     };
     let id = backup.status.as_ref().and_then(|status| status.backup_id.clone()).unwrap_or_default();
@@ -356,25 +356,27 @@ fn hold_of(name: &str, location: &LocationView, last_restore: Option<Timestamp>,
             || (is_read && writable.reason == Reason::LocationUnavailable.as_str())
     });
     if !may_delete {
-        return Some(format!("location {name} cannot be written"));
+        return Some(format!("location {name} is not writable"));
     }
     let probed = status.and_then(|status| status.last_probe_time.as_ref()).map(|time| time.0);
     let beat = status.and_then(|status| status.execution.as_ref()).map(|execution| execution.heartbeat_time.0);
     let is_of_this_hour = |time: Timestamp| now.duration_since(time).abs() <= LATEST_PROBE;
     if ![probed, beat].into_iter().all(|time| time.is_some_and(is_of_this_hour)) {
-        return Some(format!("the last probe of location {name} is more than an hour off the operator's clock"));
+        return Some(format!(
+            "the time of the last probe of location {name} differs from the operator's clock by more than an hour"
+        ));
     }
     let listed = status.and_then(|status| status.catalog.as_ref()?.full_pass_time.as_ref()).map(|time| time.0);
     match (listed, last_restore) {
-        (None, _) => return Some(format!("location {name} has not been listed as a whole")),
+        (None, _) => return Some(format!("location {name} has not been fully listed")),
         (Some(listed), Some(restored)) if listed <= restored => {
-            return Some(format!("location {name} has not been listed as a whole since the cluster was restored"));
+            return Some(format!("location {name} has not been fully listed since the cluster was restored"));
         }
         (Some(_), Some(_) | None) => {}
     }
     let skew = SignedDuration::from_secs(status.and_then(|status| status.clock_skew_seconds).unwrap_or(0));
     (skew.abs() > LARGEST_SKEW)
-        .then(|| format!("the clocks of location {name} and of the masters differ by more than 5 minutes"))
+        .then(|| format!("the clocks of location {name} and of the control-plane nodes differ by more than 5 minutes"))
 }
 
 /// What the decisions upon the archives of a schedule rest on.

@@ -188,29 +188,17 @@ fn nothing_goes_while_something_about_the_location_is_in_doubt() {
     let backups = [good(1, json!({})), good(2, json!({}))];
     let verdict = |place, restored| said(&decide_at(&keep_last(1), &backups, place, restored))[0].clone();
     for (place, restored, words) in [
-        (listed_location(json!({"status": {"catalog": null}})), None, "has not been listed as a whole"),
+        (listed_location(json!({"status": {"catalog": null}})), None, "has not been fully listed"),
         (listed_location(json!({})), Some(at(1)), "since the cluster was restored"),
         (listed_location(json!({"spec": {"accessMode": "ReadOnly"}})), None, "is ReadOnly"),
-        (
-            listed_location(json!({"status": {"conditions": [condition("Available", "True")]}})),
-            None,
-            "cannot be written",
-        ),
-        (
-            listed_location(json!({"status": {"lastProbeTime": at(-3_591).to_string()}})),
-            None,
-            "is more than an hour off",
-        ),
-        (
-            listed_location(json!({"status": {"lastProbeTime": at(30 * DAY).to_string()}})),
-            None,
-            "is more than an hour off",
-        ),
+        (listed_location(json!({"status": {"conditions": [condition("Available", "True")]}})), None, "is not writable"),
+        (listed_location(json!({"status": {"lastProbeTime": at(-3_591).to_string()}})), None, "by more than an hour"),
+        (listed_location(json!({"status": {"lastProbeTime": at(30 * DAY).to_string()}})), None, "by more than an hour"),
         // The operator's clock runs ahead, and its own notes with it; the agents' does not.
         (
             listed_location(json!({"status": {"execution": {"heartbeatTime": at(-365 * DAY).to_string()}}})),
             None,
-            "is more than an hour off",
+            "by more than an hour",
         ),
         (listed_location(json!({"status": {"clockSkewSeconds": -301}})), None, "differ by more than 5 minutes"),
     ] {
@@ -385,7 +373,7 @@ fn an_archive_of_a_slot_that_lies_ahead_pushes_nothing_out() {
         [
             "b02 Expire kept by no rule (last 1)",
             "b01 Keep last 1",
-            "b-365 Keep not counted: its scheduled time is in the future by the operator's clock"
+            "b-365 Keep not counted: its scheduled time is in the future according to the operator's clock"
         ]
     );
 }

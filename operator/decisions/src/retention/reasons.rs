@@ -67,7 +67,7 @@ impl RetentionReason {
             Self::Last { rank: _, of } => format!("last {of}"),
             Self::Bucket { unit, bucket, rank: _, of: _ } => format!("{} {bucket}", unit.as_str()),
             Self::MinimumHealthy { of } => format!("minimum healthy {of}"),
-            Self::NewestRunFailed { of } => format!("the newest run failed: the last {of} stay"),
+            Self::NewestRunFailed { of } => format!("the newest run failed, so the last {of} are kept"),
             Self::Paused(words) => format!("would expire, but nothing is deleted while {words}"),
             Self::OlderThan { days } => format!("older than {}", days_words(*days)),
             Self::YoungEnough { days } => format!("not older than {}", days_words(*days)),

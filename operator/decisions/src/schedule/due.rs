@@ -214,9 +214,9 @@ fn serve_slot(
     if missed > 0 {
         let count = if missed > 99 { "99 or more".to_owned() } else { missed.to_string() };
         let newest = if is_missed {
-            format!(", the newest of {}", cron.local(slot))
+            format!("; the most recent one was due at {}", cron.local(slot))
         } else {
-            "; the newest is run now to catch up".to_owned()
+            "; the most recent scheduled run is started now to catch up".to_owned()
         };
         let words = format!("{count} runs were missed{newest}");
         due.missed = Some((missed, words.clone()));
@@ -234,8 +234,8 @@ fn serve(due: &mut DueRuns, observed: &ObservedSchedule<'_>, slot: Timestamp, ca
     due.served = Some(slot);
     if let Some(running) = running_instead(observed, slot) {
         let has_begun = running.status.as_ref().is_some_and(|status| status.execution.is_some());
-        let doing = if has_begun { "is still running" } else { "has not begun yet" };
-        let note = format!("the run of {slot} is skipped: {} {doing}", name_of(running));
+        let doing = if has_begun { "is still running" } else { "has not started yet" };
+        let note = format!("the run scheduled for {slot} was skipped: {} {doing}", name_of(running));
         due.leave_out(&run_names(&observed.schedule, slot).swap_remove(0), note);
         return;
     }
@@ -257,7 +257,10 @@ fn running_instead<'o>(observed: &ObservedSchedule<'o>, slot: Timestamp) -> Opti
 fn start(due: &mut DueRuns, observed: &ObservedSchedule<'_>, slot: Timestamp, cause: RunTrigger<'_>) {
     let names = run_names(&observed.schedule, slot);
     if let Some(foreign) = names.iter().find(|name| observed.taken_names.contains(*name)) {
-        let words = format!("the run of {slot} is skipped: {foreign} exists and does not belong to this schedule");
+        let words = format!(
+            "the run scheduled for {slot} was skipped: EtcdBackup {foreign} already exists and does not belong to this \
+             schedule"
+        );
         due.leave_out(foreign, words);
         return;
     }
@@ -270,10 +273,12 @@ fn start(due: &mut DueRuns, observed: &ObservedSchedule<'_>, slot: Timestamp, ca
         due.create.push(run(&observed.schedule, name, slot, cause));
     }
     let why = match cause {
-        RunTrigger::Slot => "its time has come",
-        RunTrigger::Creation => "spec.runOnCreate asks for it",
-        RunTrigger::Mended => "the last run failed because of its location, which works now",
-        RunTrigger::Asked(_) => "the annotation run-now asks for it",
+        RunTrigger::Slot => "the scheduled time was reached",
+        RunTrigger::Creation => "requested by spec.runOnCreate",
+        RunTrigger::Mended => {
+            "the last run failed because of a problem with the location, and the location works again"
+        }
+        RunTrigger::Asked(_) => "requested by the run-now annotation",
     };
     let list = missing.iter().map(|name| name.as_str()).collect::<Vec<_>>().join(", ");
     let event = EventDraft::new(EventReason::BackupScheduled, format!("started {list}: {why}"));

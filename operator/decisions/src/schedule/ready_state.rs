@@ -44,7 +44,7 @@ pub(super) fn judge_schedule(
 fn wrong_rate(template: &EtcdBackupSpec) -> Option<String> {
     let rate = template.limits.bytes_per_second.as_ref()?;
     let meant = rate.meant()?;
-    Some(format!("spec.template.spec.limits.bytesPerSecond: {rate} means thousandths of a byte; write {meant}"))
+    Some(format!("spec.template.spec.limits.bytesPerSecond: {rate} means thousandths of a byte; use {meant}"))
 }
 
 /// What is said of a spool that can only be a slip of the pen. Runs go on: a store that is quick enough needs none.
@@ -52,7 +52,7 @@ pub(super) fn spool_words(schedule: &EtcdBackupSchedule) -> Option<String> {
     let spool = &schedule.spec.template.spec.limits.spool;
     let meant = spool.meant()?;
     Some(format!(
-        "spec.template.spec.limits.spool: {spool} means thousandths of a byte, so there is no spool; write {meant}"
+        "spec.template.spec.limits.spool: {spool} means thousandths of a byte, so spooling is disabled; use {meant}"
     ))
 }
 
@@ -72,7 +72,7 @@ fn judge_location(location: &EtcdBackupLocation, name: &str, policy: &Retention)
     match ready.status.as_str() {
         "True" => ReadyState::current(
             ReadyReason::Accepted,
-            format!("backups go to location {name}; retention keeps: {}", describe_policy(policy)),
+            format!("backups are stored in location {name}; retention keeps: {}", describe_policy(policy)),
         ),
         "False" if is_true(conditions, ConditionType::Stalled) => ReadyState::failed(reason, words),
         "False" => ReadyState::failing_for_now(reason, words),
@@ -85,8 +85,8 @@ pub(super) fn earlier_words(schedule: &EtcdBackupSchedule, backups: &[&EtcdBacku
     let number = backups.iter().filter(|backup| is_from_earlier_schedule(schedule, backup)).count();
     (number > 0).then(|| {
         format!(
-            "{number} archives of an earlier schedule of this name stay until somebody deletes them; with \
-             spec.adoptArchives: true this schedule's retention applies to them"
+            "{number} backups of an earlier schedule with this name are kept until you delete them; to apply this \
+             schedule's retention to them, set spec.adoptArchives: true"
         )
     })
 }

@@ -16,7 +16,7 @@ pub(super) fn judge_rebuildable(backups: &[&EtcdBackup], now: Timestamp) -> Opti
     let newest = past.max_by_key(|backup| (completion(backup), name_of(backup)))?;
     let ControlPlaneFacts { files, proven: _, shortfall } = newest.status.as_ref()?.control_plane.as_ref()?;
     let (reason, words) = match shortfall {
-        None => (Reason::Succeeded, format!("the newest backup holds {files} files of the control plane")),
+        None => (Reason::Succeeded, format!("the newest backup contains {files} control-plane files")),
         Some(shortfall) => (shortfall.reason(), shortfall.message.clone()),
     };
     Some(ConditionDraft::new(ConditionType::Rebuildable, shortfall.is_none(), reason, words))

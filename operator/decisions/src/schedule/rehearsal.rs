@@ -105,7 +105,7 @@ pub(super) fn prepare_runs(runs: &mut [EtcdBackup], preparation: Option<Rehearsa
 }
 
 fn silence_of(node: &NodeName) -> RehearsalResult {
-    let words = format!("the agent of {node} fell silent during a rehearsal: look at its pod");
+    let words = format!("the agent on {node} stopped reporting during a rehearsal: check its pod");
     RehearsalResult { summary: String::new(), error: Some(TaskError::new(Reason::AgentUnavailable, words)) }
 }
 
@@ -168,12 +168,15 @@ fn show_last_result(status: &RehearsalStatus, decision: &RehearsalDecision) -> C
         (Some(RehearsalResult { summary: _, error: Some(error) }), _) => {
             ConditionDraft::new(type_, false, error.reason(), &error.message)
         }
-        (None, Some(assigned)) => unknown(Reason::Running, &format!("the first one runs on {}", assigned.node_name)),
+        (None, Some(assigned)) => {
+            unknown(Reason::Running, &format!("the first rehearsal is running on {}", assigned.node_name))
+        }
         (None, None) if decision.preparation == Some(RehearsalPreparation::KeepSnapshot) => unknown(
             Reason::Pending,
-            "the masters have no key to the archives: the next snapshot is rehearsed as it is before encryption",
+            "the control-plane nodes have no key to decrypt backups, so the snapshot of the next backup is rehearsed \
+             in its unencrypted form",
         ),
-        (None, None) => unknown(Reason::Pending, "no backup was rehearsed yet"),
+        (None, None) => unknown(Reason::Pending, "no backup has been rehearsed yet"),
     }
 }
 

@@ -53,7 +53,7 @@ impl FinishedBackupEvaluation<'_> {
     fn take_verification(&mut self, verification: ArchiveVerification) {
         let level = verification.level;
         if self.status.verification.as_ref() != Some(&verification) {
-            let words = format!("read back and verified at level {}", level.as_str());
+            let words = format!("the backup was read from the location and verified at level {}", level.as_str());
             self.events.push(EventDraft::new(EventReason::BackupVerified, words));
         }
         self.status.verification = Some(verification);

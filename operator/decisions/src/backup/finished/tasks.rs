@@ -64,7 +64,7 @@ pub(super) fn cause_of_deletion(backup: &EtcdBackup) -> String {
     let expiry = backup.status.as_ref().and_then(|status| status.expiry.as_ref());
     match expiry {
         Some(expiry) if !is_deletion_requested(backup) => expiry.reasons.join(", "),
-        Some(_) | None => format!("the annotation {} asked for it", label::DELETE_ARCHIVE),
+        Some(_) | None => format!("requested by the annotation {}", label::DELETE_ARCHIVE),
     }
 }
 
@@ -114,8 +114,8 @@ impl FinishedBackupEvaluation<'_> {
         };
         if asked != id {
             let words = format!(
-                "nothing was deleted: the annotation {} says {asked:?}; to delete the archive and this EtcdBackup it \
-                 must say {id}",
+                "nothing was deleted: the annotation {} is set to {asked:?}; to delete the archive and this \
+                 EtcdBackup, set it to the backup ID {id}",
                 label::DELETE_ARCHIVE
             );
             self.note(Some(EventReason::RetentionHeld), words);
@@ -124,8 +124,8 @@ impl FinishedBackupEvaluation<'_> {
         if let Some(why) = self.pin() {
             self.status.deletion_refused = Some(id);
             let words = format!(
-                "nothing was deleted: the backup is pinned ({why}); remove the pin first, by setting the annotation \
-                 {} to an empty value; then remove the annotation {} and set it again",
+                "nothing was deleted: the backup is pinned ({why}). To delete it, first unpin it by setting the \
+                 annotation {} to an empty value. Then remove the annotation {} and set it again",
                 label::PIN,
                 label::DELETE_ARCHIVE
             );
@@ -134,8 +134,8 @@ impl FinishedBackupEvaluation<'_> {
         }
         if self.status.deletion_refused.is_some() {
             let words = format!(
-                "nothing was deleted: the backup was pinned when the annotation {} was set; to delete it now, \
-                 remove that annotation, and set it again once this message is gone",
+                "nothing was deleted: the backup was pinned when the annotation {} was set. To delete the backup now, \
+                 remove that annotation, wait until this message disappears, and set the annotation again",
                 label::DELETE_ARCHIVE
             );
             self.note(None, words);
