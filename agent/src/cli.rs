@@ -17,7 +17,7 @@ use lifeboat_archives::archives::ArchiveCommand;
 use lifeboat_process::version::VERSION;
 use lifeboat_rebuild::RebuildArguments;
 
-/// Backup and restore of the etcd of self-hosted Kubernetes control planes.
+/// Back up and restore etcd in self-hosted Kubernetes clusters.
 #[derive(Debug, Parser)]
 #[command(name = "lifeboat", version = VERSION, about, arg_required_else_help = true)]
 pub struct LifeboatCli {
@@ -29,64 +29,68 @@ pub struct LifeboatCli {
 /// What to do.
 #[derive(Debug, Subcommand)]
 pub enum LifeboatCommand {
-    /// Run the agent of a master (the DaemonSet's process).
+    /// Run the agent on a control-plane node. The chart's DaemonSet does this.
     Agent(Box<AgentArguments>),
-    /// Create, list, verify, fetch, pin and delete backups in a location. Works without the Kubernetes API.
+    /// Create, list, verify, download, pin and delete backups in a location. Works without the Kubernetes API.
     #[command(subcommand)]
     Backup(Box<BackupCommand>),
-    /// Create a signing key for this machine, for use without an API server; agents sign with the installation's key.
+    /// Create a signing key for backups that you take on this machine without an agent. Agents use the installation's
+    /// key.
     Keygen {
         /// Directory of Lifeboat's state on this machine.
         #[arg(long, env = "LIFEBOAT_STATE_DIR", default_value = "/var/lib/lifeboat")]
         state_dir: PathBuf,
     },
-    /// Install this program and etcd's tools on this machine. The chart does this automatically.
+    /// Install the lifeboat binary and etcd's tools on this machine. The chart does this automatically.
     Install(HostInstallArguments),
-    /// Back up, restore or repair this master's etcd. Works without the Kubernetes API.
+    /// Back up, restore or repair etcd on this control-plane node. Works without the Kubernetes API.
     #[command(subcommand)]
     Etcd(Box<EtcdCommand>),
-    /// Restore all masters together from a backup in a location. Works without the Kubernetes API.
+    /// Restore etcd on all control-plane nodes from a backup. Works without the Kubernetes API.
     #[command(subcommand)]
     Restore(Box<RestoreCommand>),
-    /// Build a master on a bare machine from a backup, when all masters are lost. For clusters of kubeadm.
+    /// Set up a control-plane node on a bare machine from a backup, if all control-plane nodes are lost. For kubeadm
+    /// clusters.
     ///
-    /// Shows a plan; --approve carries it out. After an interruption, run the same command again to continue.
+    /// Shows a plan first. Add --yes to start the rebuild. After an interruption, run the same command again to
+    /// continue.
     Rebuild(Box<RebuildArguments>),
-    /// Write the disaster kit: public keys, locations, members, and what to type when everything is gone. No secrets.
+    /// Write the disaster kit: the instructions, locations, members and public keys that you need if all control-plane
+    /// nodes are lost. It contains no secrets.
     Kit(Box<KitArguments>),
     /// Install or remove Lifeboat's supervisor in etcd's pod.
     EtcdPod(Box<EtcdPodCommand>),
-    /// Restart the kubelet of the node that this pod is on; the operator makes such pods after a restore.
+    /// Restart the kubelet on this pod's node. The operator creates such pods after a restore.
     #[command(hide = true)]
     RestartKubelet(RestartKubeletArguments),
-    /// Plan an EtcdRecovery, or carry it out; for the agent.
+    /// Plan or perform an EtcdRecovery. Used internally by the agent.
     #[command(hide = true, name = crate::recover_objects::RECOVER_OBJECTS)]
     RecoverObjects,
-    /// Become another program that ends with its parent; for lifeboat itself.
+    /// Run a command that exits when its parent process exits. Used internally.
     #[command(hide = true, name = lifeboat_master::host::child::WITH_PARENT)]
     WithParent {
-        /// Process id of the parent.
+        /// ID of the parent process.
         parent: i32,
-        /// Program and arguments.
+        /// The command and its arguments.
         #[arg(last = true, required = true)]
         line: Vec<std::ffi::OsString>,
     },
-    /// Remove a directory once whoever opened a backup in it is gone; for lifeboat itself.
+    /// Remove the directory of an opened backup after the process that opened it has exited. Used internally.
     #[command(hide = true, name = lifeboat_open::directory::REMOVE_AFTERWARDS)]
     RemoveAfterwards {
-        /// Which directory.
+        /// The directory to remove.
         directory: PathBuf,
     },
-    /// Become a program of the host from within the agent's container; for lifeboat itself.
+    /// Run a command on the host from the agent's container. Used internally.
     #[command(hide = true, name = lifeboat_master::host::enter::ENTER_HOST)]
     EnterHost {
-        /// Program, by its path on the host, and arguments.
+        /// The path of the command on the host, and its arguments.
         #[arg(last = true, required = true)]
         line: Vec<std::ffi::OsString>,
     },
-    /// Print completion for a shell, such as `source <(lifeboat completion bash)`.
+    /// Print a shell completion script. Example: `source <(lifeboat completion bash)`.
     Completion {
-        /// Which shell.
+        /// The shell to print the script for.
         shell: Shell,
     },
 }
@@ -94,12 +98,13 @@ pub enum LifeboatCommand {
 /// What to do with archives.
 #[derive(Debug, Subcommand)]
 pub enum BackupCommand {
-    /// Back this master's etcd up into a location, as `lifeboat etcd backup --location` does. On a master, as root.
+    /// Back up this node's etcd to a location. Run it as root on a control-plane node.
     Create(Box<BackupCreateArguments>),
-    /// Serve a backup for reading, with a separate API server that touches nothing else. Ends after an hour, or with
-    /// Ctrl-C.
+    /// Open a backup for reading, with a temporary API server that is isolated from the cluster. Press Ctrl-C to close
+    /// the backup; by default it closes after an hour.
     ///
-    /// Run it as root, on a master or another machine that has the programs. Works without the Kubernetes API.
+    /// Run it as root on a control-plane node, or on another machine that has the etcd and kube-apiserver binaries.
+    /// Works without the Kubernetes API.
     Open(Box<OpenArguments>),
     /// Wherever the location can be reached from.
     #[command(flatten)]

@@ -127,7 +127,7 @@ impl CommandChecks {
         let mut repair = self.repair;
         loop {
             if cancel.run_until_cancelled(Box::pin(repair.attempt(&probe))).await == Some(true) {
-                writeln!(out, "\nCreated the ClusterRoleBinding {BINDING}, which the backup lacked.")?;
+                writeln!(out, "\nCreated the ClusterRoleBinding {BINDING}, which was missing from the backup.")?;
             }
             let Some(latest) = cancel.run_until_cancelled(Box::pin(self.observe(&probe))).await else { break };
             observed = latest;
@@ -136,7 +136,7 @@ impl CommandChecks {
             }
             if !std::mem::replace(&mut has_waited, true) {
                 let seconds = self.timeout.as_secs();
-                writeln!(out, "\nChecking the cluster, for up to {seconds} s. Ctrl-C ends only the waiting.")?;
+                writeln!(out, "\nChecking the cluster, for up to {seconds} s. Press Ctrl-C to stop waiting.")?;
                 out.flush()?;
             }
             cancel.run_until_cancelled(tokio::time::sleep(POLL_INTERVAL)).await;
@@ -176,7 +176,7 @@ pub async fn probe_location(
     let observed = |name, problem| ObservedLocation { name, probed: Some(Timestamp::now()), problem };
     let file = match location.read_location_file() {
         Ok(file) => file,
-        Err(error) => return Some(observed("of --location".to_owned(), Some(error.to_string()))),
+        Err(error) => return Some(observed("given with --location".to_owned(), Some(error.to_string()))),
     };
     let object = file.location();
     if object.spec.access_mode == AccessMode::ReadOnly {

@@ -44,20 +44,21 @@ pub use self::restore::parse_member;
 pub use self::upload::{BackupLocationArguments, fetch_cluster_uid, upload_backup};
 use crate::etcd_pod::after_start::AfterStartError;
 
-/// Backup and restore of this master's etcd, without an API server.
+/// Back up and restore this node's etcd, without an API server.
 #[derive(Debug, clap::Subcommand)]
 pub enum EtcdCommand {
-    /// Take a snapshot from this master's etcd into a file or a location, verified page by page.
+    /// Save a snapshot of this node's etcd to a file or a location, and verify it.
     Backup(Box<backup::EtcdBackupArguments>),
-    /// Restore this master's etcd from a file. Stop etcd first, and use the same file and order on every master.
+    /// Restore this node's etcd from a file. Stop etcd first, and use the same snapshot and restore request
+    /// (FILE.order) on every control-plane node.
     Restore(restore::EtcdRestoreArguments),
-    /// Show what a backup file holds, and whether it can be restored. Works on any machine.
+    /// Show what a backup file contains, and whether it can be restored. Works on any machine.
     Inspect(inspect::InspectArguments),
-    /// Repair this master's member: it leaves the cluster, joins again, and gets its data from the others.
+    /// Repair this node's etcd member: it leaves the cluster, rejoins, and gets its data from the other members.
     Reinitialize(reinitialize::ReinitializeArguments),
-    /// Show whether etcd on this master is alive, how it is set up, and the last restore.
+    /// Show whether etcd is running on this node, how it is configured, and the last restore.
     Status(status::EtcdStatusArguments),
-    /// Show the settings that were discovered on this master, and their sources, without contacting etcd.
+    /// Show the etcd settings that were detected on this node, and where each was found. Does not contact etcd.
     Validate(status::EtcdStatusArguments),
 }
 

@@ -23,7 +23,8 @@ const SHIPPED_TOOLS: &str = "/usr/local/lib/lifeboat/tools";
 /// What to put where.
 #[derive(Clone, Debug, clap::Args)]
 pub struct HostInstallArguments {
-    /// Directory to install into: the program becomes `bin/lifeboat` in it, etcd's tools `tools/<minor version>/`.
+    /// Directory to install into. The binary is installed as `bin/lifeboat`, and etcd's tools in
+    /// `tools/<minor version>/`.
     #[arg(long, env = "LIFEBOAT_INSTALL_DIR", default_value = "/opt/lifeboat")]
     directory: PathBuf,
     /// Directory to copy etcd's tools from, with one subdirectory per minor version. [default:
@@ -37,7 +38,7 @@ pub struct HostInstallArguments {
 pub enum InstallError {
     /// Others could put something else there, and root would run it.
     #[error(
-        "{path}: {words}; nothing is installed there, because root runs the installed programs",
+        "{path}: {words}; refusing to install there, because the installed binaries are run as root",
         path = .path.display()
     )]
     Unsafe {
@@ -48,8 +49,8 @@ pub enum InstallError {
     },
     /// It would take what etcd may need: its disk may be the same.
     #[error(
-        "{path} needs {needed} bytes, including the reserve that must stay free, and its file system has \
-         {available}: free space, or install elsewhere",
+        "{path} needs {needed} bytes, including the reserve that must stay free, but its file system has only \
+         {available} available: free up disk space, or install elsewhere",
         path = .path.display()
     )]
     NoRoom {
@@ -61,7 +62,8 @@ pub enum InstallError {
     },
     /// They were named, and are not there.
     #[error(
-        "no tools of etcd in {}: expected directories such as 3.6 with etcd and etcdutl in them. Nothing was installed",
+        "no etcd tools found in {}: expected directories such as 3.6 with etcd and etcdutl in them. Nothing was \
+         installed",
         .0.display()
     )]
     NoTools(PathBuf),
@@ -111,7 +113,7 @@ pub fn install(arguments: &HostInstallArguments, out: &mut dyn Write) -> Result<
         if tools.is_some() {
             return Err(InstallError::NoTools(from));
         }
-        let _ = writeln!(out, "no tools of etcd in {}: only the program is installed", from.display());
+        let _ = writeln!(out, "no etcd tools found in {}: installing only the lifeboat binary", from.display());
     }
     let mut files: Vec<(PathBuf, PathBuf)> = Vec::new();
     for (minor, name, from) in shipped {
@@ -121,7 +123,7 @@ pub fn install(arguments: &HostInstallArguments, out: &mut dyn Write) -> Result<
     for (from, to) in files {
         let words = match place(&from, &to, directory)? {
             InstalledFile::Written => "installed",
-            InstalledFile::Unchanged => "is there already",
+            InstalledFile::Unchanged => "is up to date",
         };
         let _ = writeln!(out, "{} {words}", to.display());
     }
@@ -184,7 +186,7 @@ fn prepare(directory: &Path) -> Result<(), InstallError> {
         return refused("it belongs to another user");
     }
     if metadata.mode() & 0o022 != 0 {
-        return refused("users other than its owner may write there");
+        return refused("users other than its owner can write to it");
     }
     Ok(())
 }
@@ -276,7 +278,7 @@ mod tests {
         assert_eq!(std::fs::read(&tool).unwrap(), b"new");
         assert_ne!(inode(&tool), before.0);
         assert_eq!(inode(&program), before.1);
-        assert!(said.contains("lifeboat/bin/lifeboat is there already"), "{said}");
+        assert!(said.contains("lifeboat/bin/lifeboat is up to date"), "{said}");
         assert!(!tool.with_file_name(".etcdutl.0123456789abcdef.tmp").exists());
     }
 
@@ -306,7 +308,7 @@ mod tests {
     fn nothing_is_put_where_others_may_write() {
         let dir = tempfile::tempdir().unwrap();
         let named = run(dir.path()).unwrap_err();
-        assert!(named.exit_code() == 4 && named.to_string().contains("no tools of etcd"), "{named}");
+        assert!(named.exit_code() == 4 && named.to_string().contains("no etcd tools found"), "{named}");
         shipped(dir.path(), "3.6", b"tool");
         run(dir.path()).unwrap();
         let bin = dir.path().join("opt/lifeboat/bin");

@@ -30,14 +30,14 @@ use crate::etcd_commands::{OutputFormat, fetch_cluster_uid, print_report};
 /// Flags of `lifeboat kit`.
 #[derive(Debug, clap::Args)]
 pub struct KitArguments {
-    /// The file to write; never overwritten. Without it, the kit is printed.
+    /// The file to write. An existing file is never overwritten. Without this flag, the kit is printed.
     #[arg(long)]
     file: Option<PathBuf>,
-    /// A location that is not kept on this host by an agent: the YAML of an EtcdBackupLocation. May be given several
-    /// times.
+    /// A location to include, as a YAML file with an EtcdBackupLocation. Locations that the agent has saved on this
+    /// node are always included. Can be repeated.
     #[arg(long = "location", value_name = "FILE")]
     locations: Vec<PathBuf>,
-    /// Form of the output.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t)]
     output: OutputFormat,
     /// This master.
@@ -64,8 +64,8 @@ pub enum KitError {
     Output(#[from] std::io::Error),
     /// There is nothing to restore from.
     #[error(
-        "no location is known on this host: name one with --location (the YAML of an EtcdBackupLocation); agents \
-         keep them here where agent.restore.enabled is set in the chart's values"
+        "no backup location is known on this node: pass --location FILE with the YAML of an EtcdBackupLocation. The \
+         agent saves locations on the node only if agent.restore.enabled is set in the chart's values"
     )]
     NoLocation,
 }
@@ -82,35 +82,35 @@ impl KitError {
     }
 }
 
-/// The kit.
+/// The disaster kit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "Kit")]
 pub struct DisasterKit {
-    /// When it was made.
+    /// When the kit was created.
     pub time: String,
-    /// By which version.
+    /// Version of Lifeboat that created the kit.
     pub version: String,
-    /// SHA-256 of that program: the one file that a bare machine needs.
+    /// SHA-256 of the lifeboat binary that created the kit. It is the only Lifeboat binary that a bare machine needs.
     pub program_sha256: Option<String>,
-    /// UID of the cluster's kube-system namespace: what its backups lie under.
+    /// UID of the cluster's kube-system namespace. The cluster's backups are stored under this UID.
     pub cluster: Option<String>,
     /// Version of etcd.
     pub etcd_version: Option<String>,
-    /// The members.
+    /// The etcd members.
     pub members: Vec<KitMember>,
-    /// Public keys by which backups are known, in PEM.
+    /// Public keys that verify the signatures of backups, in PEM format.
     pub public_keys: Vec<String>,
-    /// Where backups are.
+    /// Where the backups are stored.
     pub locations: Vec<KitLocation>,
-    /// What is missing, in words.
+    /// Human-readable notes on what is missing from the kit.
     pub remarks: Vec<String>,
     /// Whether Kublr's services run the masters, and not a kubelet alone: what is typed differs.
     #[serde(skip)]
     pub is_kublr: bool,
 }
 
-/// A member.
+/// An etcd member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct KitMember {
@@ -121,19 +121,19 @@ pub struct KitMember {
     pub peer_urls: Vec<String>,
 }
 
-/// A location, in files without secrets.
+/// A backup location, without its credentials.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct KitLocation {
     /// Its name.
     pub name: String,
-    /// The file for `--location`.
+    /// Content of the location file for `--location`.
     pub file: String,
-    /// The certificates that the store is known by: the file that it names beside it.
+    /// CA certificates of the store. Save them as `ca.pem` next to the location file.
     pub ca: Option<String>,
-    /// Whether a file with the keys of the store belongs beside it.
+    /// Whether the store requires credentials, which the kit does not contain.
     pub needs_keys: bool,
-    /// To whom its archives are encrypted; one of their private keys opens them.
+    /// The age recipients that backups are encrypted to. The private key of any one of them decrypts the backups.
     pub recipients: Vec<String>,
 }
 
@@ -150,7 +150,8 @@ pub async fn run_kit(arguments: KitArguments, out: &mut (dyn Write + Send)) -> R
     }
     writeln!(
         out,
-        "{} is written. Keep it outside of this cluster, and make it anew when masters or locations change",
+        "The disaster kit was written to {}. Store it outside this cluster, and create a new kit when control-plane \
+         nodes or locations change",
         path.display()
     )?;
     Ok(())
@@ -179,8 +180,8 @@ async fn gather(named: &[PathBuf], node: NodeArguments) -> Result<DisasterKit, K
     let public_keys: Vec<String> = found.keys.known.iter().filter_map(|key| key.to_pem().ok()).collect();
     if public_keys.is_empty() {
         remarks.push(
-            "no key is known on this host: restores from these backups will ask for --trust SHA256. `lifeboat \
-             keygen` makes one, and backups made here from then on are signed"
+            "no signing key is known on this node, so restoring these backups will require --trust SHA256. Run \
+             `lifeboat keygen` to create a key; later backups from this node are then signed"
                 .to_owned(),
         );
     }
@@ -199,7 +200,9 @@ async fn gather(named: &[PathBuf], node: NodeArguments) -> Result<DisasterKit, K
             (cluster, Some(status.version), status.members.iter().map(member).collect())
         }
         Err(error) => {
-            remarks.push(format!("etcd does not answer here, so members and cluster are not known: {error}"));
+            remarks.push(format!(
+                "etcd does not answer on this node, so the members and the cluster UID are unknown: {error}"
+            ));
             (None, node.discovery().version_hint.clone(), Vec::new())
         }
     };
@@ -294,7 +297,7 @@ mod tests {
         let typed = async || {
             let (ran, kit) = run(home.path(), &[]).await;
             ran.unwrap();
-            ["rebuild --location offsite.yaml --trust-keys kit.txt --identity KEYFILE --approve", "service kublr start"]
+            ["rebuild --location offsite.yaml --trust-keys kit.txt --identity KEYFILE --yes", "service kublr start"]
                 .map(|words| kit.contains(words))
         };
         assert_eq!(typed().await, [true, false]);

@@ -108,7 +108,7 @@ fn main() -> ExitCode {
         },
         LifeboatCommand::EnterHost { line } => {
             let error = exec_host_program(&line);
-            let _ = writeln!(std::io::stderr(), "lifeboat: cannot run {line:?} on this master: {error}");
+            let _ = writeln!(std::io::stderr(), "lifeboat: cannot run {line:?} on this node: {error}");
             ExitCode::FAILURE
         }
         LifeboatCommand::Completion { shell } => {
@@ -169,7 +169,7 @@ fn run_to_end(command: impl AsyncFnOnce(CancellationToken) -> Result<(), (u8, St
 fn make_host_key(state_dir: &std::path::Path) -> ExitCode {
     match KeyDirectory::below(state_dir).generate() {
         Ok((id, public)) => {
-            let _ = writeln!(std::io::stdout(), "key {id} was made; its public key is {}", public.display());
+            let _ = writeln!(std::io::stdout(), "created key {id}; its public key is in {}", public.display());
             ExitCode::SUCCESS
         }
         Err(error) => {
@@ -205,7 +205,7 @@ fn run_agent(arguments: AgentArguments) -> ExitCode {
     match start_agent(arguments.into()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            tracing::error!(error = format!("{error:#}"), "the agent ends");
+            tracing::error!(error = format!("{error:#}"), "the agent failed and is exiting");
             ExitCode::FAILURE
         }
     }

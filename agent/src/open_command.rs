@@ -48,30 +48,32 @@ pub struct OpenArguments {
     /// What opens it.
     #[command(flatten)]
     unlock: IdentityArguments,
-    /// Close it after so many seconds.
+    /// Close the backup after this many seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 3600,
         value_parser = clap::value_parser!(u64).range(60..=86_400))]
     close_after: u64,
-    /// Port on 127.0.0.1 that it is served at. [default: one that is free]
+    /// Port on 127.0.0.1 on which to serve the backup. [default: a free port]
     #[arg(long)]
     port: Option<u16>,
-    /// The API server's program, where none runs here: of the version that wrote the backup, or the next.
+    /// Path of the kube-apiserver binary, if no API server runs on this machine. Use the Kubernetes version that wrote
+    /// the backup, or the next version.
     #[arg(long, value_name = "FILE")]
     kube_apiserver: Option<PathBuf>,
-    /// etcd's program, with etcdutl beside it, instead of those that Lifeboat installed.
+    /// Path of an etcd binary to use instead of the one that Lifeboat installed. etcdutl must be in the same directory.
     #[arg(long, value_name = "FILE")]
     etcd: Option<PathBuf>,
     /// The API server's encryption configuration at the time of the backup. [default: the current one, or the one in
-    /// the archive if that fits better]
+    /// the backup if that fits better]
     #[arg(long, value_name = "FILE")]
     encryption_provider_config: Option<PathBuf>,
-    /// Directory of Lifeboat's state on this host: the copy is made in it, and removed at the end.
+    /// Directory of Lifeboat's state on this machine. A temporary copy of the backup is stored there while the backup
+    /// is open.
     #[arg(long, env = "LIFEBOAT_STATE_DIR", default_value = "/var/lib/lifeboat")]
     state_dir: PathBuf,
-    /// Directory of etcd's tools by minor version.
+    /// Directory with etcd's tools, one subdirectory per minor version.
     #[arg(long, env = "LIFEBOAT_TOOLS_DIR", default_value = "/opt/lifeboat/tools")]
     tools_dir: PathBuf,
-    /// Started by the agent, for somebody who is elsewhere.
+    /// Used internally by the agent to open a backup for a remote user.
     #[arg(long, hide = true)]
     attached: bool,
 }
@@ -103,7 +105,7 @@ impl Args for OpenedSource {
     fn augment_args(command: Command) -> Command {
         // What an archive needs is not missed where there is a file.
         let file = Arg::new(FILE).long(FILE).value_name("FILE").value_parser(clap::value_parser!(PathBuf));
-        let help = "A snapshot, or a copy of etcd's member/snap/db, instead of an archive";
+        let help = "Open a snapshot file or a copy of etcd's member/snap/db, instead of a backup in a location";
         ArchiveSelector::augment_args(command).arg(file.help(help).conflicts_with_all(["backup", "location"]))
     }
 
@@ -135,15 +137,17 @@ pub async fn run_open(
         opened.serve(&agent.closed).await.map_err(failed)?;
         // The agent ends it in another way.
         let is_ended = cancel.is_cancelled();
-        let words = "the backup was closed on the master: its memory ran out, or somebody ended it";
+        let words = "the backup was closed on the node: its process ran out of memory or was stopped";
         return if is_ended { Err(CommandError::Failed(words.to_owned())) } else { Ok(()) };
     }
     let (name, opened) = open(&arguments, cancel).await?;
     out.write_all(printable(&opened_words(&name, &opened.kubeconfig, arguments.close_after)).as_bytes())?;
     out.flush()?;
     let words = match opened.serve(cancel).await.map_err(failed)? {
-        CloseReason::Asked => "The backup is closed, and nothing is left of the copy.\n",
-        CloseReason::Expired => "Its time is over: the backup is closed, and nothing is left of the copy.\n",
+        CloseReason::Asked => "The backup is closed, and its temporary copy was removed.\n",
+        CloseReason::Expired => {
+            "The time limit was reached. The backup is closed, and its temporary copy was removed.\n"
+        }
     };
     Ok(out.write_all(words.as_bytes())?)
 }
@@ -158,7 +162,7 @@ async fn open(arguments: &OpenArguments, cancel: &CancellationToken) -> Result<(
     let current = EncryptionConfig::read(given, running.as_ref())?;
     let master = running.as_ref().map(|running| running.arguments.clone()).unwrap_or_default();
     let directory = OpenedDirectory::make(&arguments.state_dir.join(DIRECTORY)).map_err(|error| {
-        CommandError::Refused(format!("no directory can be made in {}: {error}", arguments.state_dir.display()))
+        CommandError::Refused(format!("cannot create a directory in {}: {error}", arguments.state_dir.display()))
     })?;
     let PlacedSnapshot { name, proven, files } = place_snapshot(arguments, directory.path(), cancel).await?;
     let (etcd, restore_tool) = find_etcd(arguments, minor_of(&proven.database))?;
@@ -195,11 +199,11 @@ fn opened_words(name: &str, kubeconfig: &Path, seconds: u64) -> String {
     // A file's name may hold the end of a line, and what follows it would look like a command of ours.
     let name = lifeboat_decisions::screen::printable(name);
     format!(
-        "{name} is open for reading until {end:.0}; Ctrl-C closes it. It shows every Secret of the cluster. \
+        "{name} is open for reading until {end:.0}; Ctrl-C closes it. It exposes every Secret in the backup. \
          In another terminal:\n\n  \
          export LIFEBOAT_OPENED={path}\n  \
          kubectl --kubeconfig $LIFEBOAT_OPENED get namespaces\n  \
-         kubectl lifeboat diff -n NAMESPACE\n  \
+         kubectl lifeboat backup diff -n NAMESPACE\n  \
          kubectl lifeboat recover -n NAMESPACE\n\n",
         path = shell_path(kubeconfig),
     )
@@ -219,7 +223,9 @@ async fn survey_snapshot(
     let found = reading.await.map_err(|error| CommandError::Failed(error.to_string()))?;
     found.map_err(|error| CommandError::Failed(error.to_string()))?.ok_or_else(|| {
         CommandError::Refused(
-            "the backup holds no objects of Kubernetes: `lifeboat etcd inspect` shows what is in its file".to_owned(),
+            "the backup contains no Kubernetes objects: run `lifeboat etcd inspect` on its snapshot file to see what \
+             it contains"
+                .to_owned(),
         )
     })
 }
@@ -227,15 +233,15 @@ async fn survey_snapshot(
 fn find_api_server(given: Option<&Path>, running: Option<&RunningApiServer>) -> Result<PathBuf, CommandError> {
     match (given, running) {
         (Some(path), _) if !path.is_file() => {
-            Err(CommandError::Refused(format!("--kube-apiserver: there is no file {}", path.display())))
+            Err(CommandError::Refused(format!("--kube-apiserver: {} does not exist or is not a file", path.display())))
         }
         // A bare name would be looked for in the search path.
         (Some(path), _) => Ok(Path::new(".").join(path)),
         (None, Some(running)) => Ok(running.program.clone()),
         (None, None) => Err(CommandError::Refused(
-            "no kube-apiserver runs here from a file that only root can change: say --kube-apiserver FILE. Its image \
-             holds it: `ctr -n k8s.io images mount registry.k8s.io/kube-apiserver:VERSION /mnt`, then \
-             /mnt/usr/local/bin/kube-apiserver"
+            "no running kube-apiserver was found whose binary only root can modify: pass --kube-apiserver FILE. To get \
+             the binary from its image, run `ctr -n k8s.io images mount registry.k8s.io/kube-apiserver:VERSION /mnt` \
+             and use /mnt/usr/local/bin/kube-apiserver"
                 .to_owned(),
         )),
     }
@@ -249,7 +255,10 @@ fn find_etcd(arguments: &OpenArguments, version: Option<EtcdMinorVersion>) -> Re
         let version = ask_version(etcd, &["--version"]);
         return match version.filter(|_| tool.is_file()) {
             Some(_) => Ok((etcd.clone(), tool)),
-            None => Err(CommandError::Refused(format!("--etcd: {} is no etcd with etcdutl beside it", etcd.display()))),
+            None => Err(CommandError::Refused(format!(
+                "--etcd: {} is not an etcd binary, or etcdutl is not in the same directory",
+                etcd.display()
+            ))),
         };
     }
     // Only etcd 3.5 writes no version into its data.
@@ -266,8 +275,8 @@ fn check_host(directory: &Path, size: u64) -> Result<(), String> {
     let needed = space.needed_for(size.saturating_mul(2) + MORE_ROOM);
     if space.available < needed {
         return Err(format!(
-            "the file system of {} has {} MiB free, and the backup needs {} MiB for a while: make room, or open it \
-             on another master or with another --state-dir",
+            "the file system of {} has {} MiB free, but opening the backup needs {} MiB: free up disk space, use \
+             another --state-dir, or open the backup on another control-plane node",
             directory.display(),
             space.available >> 20,
             needed >> 20,
@@ -277,8 +286,8 @@ fn check_host(directory: &Path, size: u64) -> Result<(), String> {
     match available_memory().filter(|available| *available < needed) {
         None => Ok(()),
         Some(available) => Err(format!(
-            "this host has {} MiB of memory left, and the backup needs {} MiB: open it on another host, with \
-             --kube-apiserver",
+            "this machine has {} MiB of memory available, but opening the backup needs {} MiB: open it on another \
+             machine, with --kube-apiserver",
             available >> 20,
             needed >> 20,
         )),
@@ -312,11 +321,11 @@ fn explain_fetch(error: ArchiveError) -> CommandError {
     use ArchiveReadError::{Corrupt, Mismatch, Snapshot};
     match &error {
         ArchiveError::Fetch(FetchError::Read(Corrupt(_) | Mismatch(_) | Snapshot(_))) => {
-            CommandError::Failed(format!("{error}. Nothing of it can be trusted: open another backup"))
+            CommandError::Failed(format!("{error}. This backup cannot be trusted: open another backup"))
         }
         // Through an agent, its path is not the one that the person typed.
         ArchiveError::Fetch(FetchError::Identity { path: _, source }) => {
-            CommandError::Refused(format!("the file of --identity cannot be used: {source}"))
+            CommandError::Refused(format!("the --identity file cannot be used: {source}"))
         }
         _ => error.into(),
     }

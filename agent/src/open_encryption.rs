@@ -39,7 +39,7 @@ impl EncryptionConfig {
             manifests.filter_map(|(path, file)| Some((path.file_name()?.to_str()?.to_owned(), text(&file.content))));
         let servers = ManifestServers::read(&manifests.collect());
         let file = files.remove(&servers.first("kube-apiserver")?.host_path_of("encryption-provider-config")?)?;
-        Some(Self { origin: "in the archive".to_owned(), text: text(&file.content) })
+        Some(Self { origin: "in the backup".to_owned(), text: text(&file.content) })
     }
 
     /// The text as it can be used from here.
@@ -72,8 +72,8 @@ pub fn choose_encryption(
     });
     match checked.min_by_key(|(of_secrets, count, _)| (of_secrets.is_some(), *count)) {
         Some((Some(problem), ..)) => Err(CommandError::Failed(format!(
-            "the backup cannot be read: {problem}. Pass the file from the time of the backup to `lifeboat backup open \
-             --encryption-provider-config FILE` on a control-plane node"
+            "the backup cannot be read: {problem}. Pass the encryption configuration from the time of the backup to \
+             `lifeboat backup open --encryption-provider-config FILE` on a control-plane node"
         ))),
         best => Ok(best.and_then(|(_, _, config)| config)),
     }

@@ -59,7 +59,8 @@ impl AccountConnection {
 pub async fn run_recover_objects(cancel: &CancellationToken) -> Result<(), String> {
     let mut line = String::new();
     io::stdin().read_line(&mut line).map_err(words)?;
-    let request = serde_json::from_str(&line).map_err(|_quoting| "this command is for the agent of this version")?;
+    let request = serde_json::from_str(&line)
+        .map_err(|_quoting| "this command is internal, and accepts requests only from an agent of the same version")?;
     let agent_left = cancel.clone();
     // No task: a runtime that ends would wait for it.
     std::thread::spawn(move || {
@@ -69,7 +70,7 @@ pub async fn run_recover_objects(cancel: &CancellationToken) -> Result<(), Strin
     let result = cancel
         .run_until_cancelled(recover(request))
         .await
-        .ok_or("the agent was stopped before the work was done")??;
+        .ok_or("the agent was stopped before the task finished")??;
     writeln!(io::stdout(), "{}", serde_json::to_string(&result).map_err(words)?).map_err(words)
 }
 
@@ -119,7 +120,7 @@ fn report_lines(screen: &str) -> Vec<String> {
         // Creations without a note are what an approver can best do without.
         lines.sort_by_key(|line| line.starts_with("create ") && !line.contains(": "));
         let more = lines.split_off(MOST_REPORT_LINES - 1).len();
-        lines.push(format!("and {more} more lines: `kubectl lifeboat recover` shows all"));
+        lines.push(format!("and {more} more lines: `kubectl lifeboat recover` shows all of them"));
     }
     lines
 }

@@ -17,7 +17,7 @@ const UNIT: &str = "kubelet.service";
 /// Flags of `restart-kubelet`.
 #[derive(Debug, clap::Args)]
 pub struct RestartKubeletArguments {
-    /// Leave a kubelet alone that was started after this time.
+    /// Do not restart a kubelet that was started after this time.
     #[arg(long, value_name = "TIME")]
     unless_since: Timestamp,
 }
@@ -33,7 +33,7 @@ pub async fn restart_kubelet(arguments: &RestartKubeletArguments, out: &mut (dyn
     // A time that lies ahead is of another clock.
     let since = Duration::try_from(Timestamp::now().duration_since(*unless_since)).unwrap_or(Duration::ZERO);
     if runs_for < since {
-        return writeln!(out, "{UNIT} was started after {unless_since} and is left alone");
+        return writeln!(out, "{UNIT} was started after {unless_since} and does not need a restart");
     }
     systemctl_on_host(&["restart", UNIT]).await?;
     writeln!(out, "{UNIT} was restarted")

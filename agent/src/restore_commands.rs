@@ -31,50 +31,50 @@ use tokio_util::sync::CancellationToken;
 #[cfg(test)]
 pub use self::start::ShownPlan;
 
-/// Restore of all masters at once, without an API server.
+/// Restore all control-plane nodes together, without an API server.
 #[derive(Debug, clap::Subcommand)]
 pub enum RestoreCommand {
     /// Show what a restore would do. With --approve, start it.
     Start(Box<start::RestoreStartArguments>),
-    /// Take part in the restore that was started on another master.
+    /// Join a restore that was started on another control-plane node.
     Join(Box<join::RestoreJoinArguments>),
-    /// Show the restores of this master, and their progress.
+    /// List the restores of this node, and show their progress.
     Status(status::RestoreStatusArguments),
     /// Check that the cluster works after a restore or a rebuild. Exits with 1 unless every check passes.
     Check(outcome::RestoreCheckArguments),
-    /// Show what undoing a restore would do: it restores the safety backup. With --approve, start it.
+    /// Undo a restore by restoring its safety backup. Shows the plan; with --approve, starts the restore.
     #[command(
-        mut_arg("backup", |id| id.value_name("RESTORE").help("ID of the restore, as `lifeboat restore status` shows it")),
+        mut_arg("backup", |id| id.value_name("RESTORE").help("ID of the restore, as shown by `lifeboat restore list`")),
         mut_arg("latest", |latest| latest.help("Undo the last restore"))
     )]
     Undo(Box<start::RestoreStartArguments>),
-    /// Cancel the running restore: all masters put the old data back. Works until they have decided to keep the
-    /// restored data.
+    /// Cancel the running restore: all nodes roll back to the old data. Has no effect if the nodes have already
+    /// committed the restore.
     Cancel(cancel_or_release::RestoreRequestArguments),
-    /// Let a restore that was started with --hold-before-release start the control plane. Run it on every master.
+    /// Start the control plane after a restore that was started with --hold. Run it on every control-plane node.
     Release(cancel_or_release::RestoreRequestArguments),
-    /// Commit or roll back a restore whose location is gone for good, using the journals of all masters.
+    /// Commit or roll back a restore whose location is permanently lost, using the journals of all control-plane nodes.
     Decide(decide::DecideArguments),
     /// Re-apply Lifeboat's schedules, locations and store credentials as they were before a restore.
     Reapply(reapply::ReapplyArguments),
-    /// Show or remove the old data that restores left on this master.
+    /// Show or remove the old data that restores left on this node.
     Cleanup(cleanup::CleanupArguments),
-    /// Manage the guard, which keeps a master that was off during a restore from starting its old data.
+    /// Manage the guard, which prevents a node that was down during a restore from starting etcd with its old data.
     #[command(subcommand)]
     Guard(guard::GuardCommand),
-    /// Carry out a restore that this master has joined; `start` and `join` run it by themselves.
+    /// Perform a restore that this node has joined. Used internally.
     #[command(hide = true)]
     Run(run::RestoreRunArguments),
-    /// Start the executor of a restore that this master has joined; agents do it from their containers.
+    /// Start the executor of a restore that this node has joined. Used internally by the agent.
     #[command(hide = true)]
     Launch(run::RestoreRunArguments),
-    /// Carry out a re-initialisation that was started on this master: its member leaves the cluster and joins again.
+    /// Perform a member repair that was started on this node. Used internally.
     #[command(hide = true)]
     RunMember(run::RestoreRunArguments),
-    /// Start the executor of a re-initialisation.
+    /// Start the executor of a member repair. Used internally.
     #[command(hide = true)]
     LaunchMember(run::RestoreRunArguments),
-    /// Show whether this master reaches locations; agents ask from their containers.
+    /// Check whether this node can reach the given locations. Used internally by the agent.
     #[command(hide = true)]
     Preflight(preflight::PreflightArguments),
 }

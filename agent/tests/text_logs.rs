@@ -14,5 +14,5 @@ fn text_logs_in_a_file_have_no_colours() {
         .output()
         .unwrap();
     let words = String::from_utf8_lossy(&ended.stderr);
-    assert!(words.contains("the agent ends") && !words.contains('\u{1b}'), "{words}");
+    assert!(words.contains("the agent failed and is exiting") && !words.contains('\u{1b}'), "{words}");
 }

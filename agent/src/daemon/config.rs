@@ -10,43 +10,43 @@ use lifeboat_master::node::flags::{HostArguments, non_empty};
 use lifeboat_process::logging::LogArguments;
 use lifeboat_storage::DIRECTORY_RESERVE_PERCENT;
 
-/// Runs the agent of one master; started by the DaemonSet of the chart.
+/// Run the agent on a control-plane node. The chart's DaemonSet does this.
 #[derive(Clone, Debug, clap::Args)]
 pub struct AgentArguments {
-    /// Name of this master's Node.
+    /// Name of the Node that the agent runs on.
     #[arg(long, env = "NODE_NAME")]
     node_name: String,
-    /// Namespace whose objects are served. Without it, that of the kubeconfig or the pod.
+    /// Namespace to watch for Lifeboat's objects. [default: the namespace of the kubeconfig or the pod]
     #[arg(long, env = "POD_NAMESPACE")]
     namespace: Option<String>,
     /// Kubeconfig to use instead of the pod's service account.
     #[arg(long, env = "KUBECONFIG")]
     kubeconfig: Option<PathBuf>,
-    /// Address of /metrics, /healthz and /readyz.
+    /// Address on which to serve /metrics, /healthz and /readyz.
     #[arg(long, env = "LIFEBOAT_LISTEN", default_value = "0.0.0.0:8081")]
     listen: SocketAddr,
-    /// Directory of this agent's own state on the master, as this process sees it.
+    /// Directory for the agent's state on the node, as a path in the agent's container.
     #[arg(long, env = "LIFEBOAT_STATE_DIR", default_value = "/var/lib/lifeboat")]
     state_dir: PathBuf,
-    /// Directory of etcd's tools by minor version, as this process sees it.
+    /// Directory with etcd's tools, one subdirectory per minor version, as a path in the agent's container.
     #[arg(long, env = "LIFEBOAT_TOOLS_DIR", default_value = "/opt/lifeboat/tools")]
     tools_dir: PathBuf,
-    /// A directory that locations may name, as NAME=PATH; may be given several times.
+    /// A directory that locations can use, as NAME=PATH. Can be repeated.
     #[arg(long = "directory", env = "LIFEBOAT_DIRECTORIES", value_name = "NAME=PATH", value_delimiter = ',',
         value_parser = parse_directory)]
     directories: Vec<(String, PathBuf)>,
-    /// Percent of such a directory's file system that archives leave free, because etcd may be on it. Not applied to
-    /// network file systems.
+    /// Percentage of a --directory's file system that backups leave free, because etcd may use the same disk. Does not
+    /// apply to network file systems.
     #[arg(long, env = "LIFEBOAT_DIRECTORY_RESERVE_PERCENT", default_value_t = DIRECTORY_RESERVE_PERCENT,
         value_parser = clap::value_parser!(u64).range(0..=100))]
     directory_reserve_percent: u64,
-    /// Carry out restores, of all masters or of one member: needs access to the master's processes, mounts and service
-    /// manager.
+    /// Enable restores and member repairs. Requires access to the node's processes, mounts and service manager.
     #[arg(long, env = "LIFEBOAT_RESTORE", num_args = 0..=1, default_missing_value = "true", default_value_t = false,
         action = clap::ArgAction::Set)]
     restore: bool,
 
-    /// Put this master's keys and settings into encrypted archives. [default: yes, except after an upgrade from 0.1.0]
+    /// Include this node's control-plane keys and configuration in encrypted backups. [default: yes, except after an
+    /// upgrade from 0.1.0]
     #[arg(long, env = "LIFEBOAT_CONTROL_PLANE_FILES")]
     control_plane_files: Option<bool>,
     /// The host.
@@ -121,6 +121,6 @@ impl From<AgentArguments> for AgentConfig {
 fn parse_directory(text: &str) -> Result<(String, PathBuf), String> {
     match text.split_once('=') {
         Some((name, path)) if !name.is_empty() && path.starts_with('/') => Ok((name.to_owned(), PathBuf::from(path))),
-        Some(_) | None => Err("write it as NAME=/ABSOLUTE/PATH".to_owned()),
+        Some(_) | None => Err("use the format NAME=/ABSOLUTE/PATH".to_owned()),
     }
 }

@@ -162,7 +162,9 @@ fn problem(
 }
 
 fn expired_words(end: Timestamp) -> String {
-    format!("the client certificate for etcd expired at {end}: renew it, on kubeadm with `kubeadm certs renew all`")
+    format!(
+        "the client certificate for etcd expired at {end}: renew it. On kubeadm clusters, run `kubeadm certs renew all`"
+    )
 }
 
 /// Words about a client certificate that ends within a week, for the log; it is no problem until it has ended.
@@ -172,19 +174,22 @@ pub fn certificate_warning(not_after: Option<Timestamp>, now: Timestamp) -> Opti
         return Some(expired_words(end));
     }
     (end.duration_since(now) < ENDS_SOON).then(|| {
-        format!("the client certificate for etcd expires at {end}: renew it, on kubeadm with `kubeadm certs renew all`")
+        format!(
+            "the client certificate for etcd expires at {end}: renew it. On kubeadm clusters, run `kubeadm certs renew \
+             all`"
+        )
     })
 }
 
 fn member_problems(discovery: &EtcdDiscovery, member: &MemberStatus) -> Vec<String> {
     let mut problems = Vec::new();
     if !member.has_leader() {
-        problems.push("the member sees no leader: are most of the other members running?".to_owned());
+        problems.push("the etcd member has no leader: check that a majority of the members is running".to_owned());
     }
     if member.own_alarms().any(|alarm| alarm == "CORRUPT") {
         problems.push(
-            "etcd raised the alarm CORRUPT for this member: its data differs from the others', so no backups are \
-             taken from it"
+            "etcd raised the alarm CORRUPT for this member: its data differs from that of the other members, so it is \
+             not used for backups"
                 .to_owned(),
         );
     }
@@ -194,8 +199,8 @@ fn member_problems(discovery: &EtcdDiscovery, member: &MemberStatus) -> Vec<Stri
         && *expected != name
     {
         problems.push(format!(
-            "{} answers as member {name:?}, but this master's etcd is {expected:?}: the endpoint must be that of \
-             this master's own member",
+            "{} answers as member {name:?}, but this node's etcd member is {expected:?}: the endpoint must point to \
+             the member on this node",
             discovery.endpoint.as_deref().unwrap_or("the endpoint"),
         ));
     }

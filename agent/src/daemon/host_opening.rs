@@ -54,7 +54,7 @@ impl HostOpening {
         identity: Option<&str>,
     ) -> Result<OpeningProgram, String> {
         let id: Option<BackupId> = backup.status.as_ref().and_then(|status| status.backup_id.as_ref()?.parse().ok());
-        let id = id.ok_or_else(|| format!("{} has no archive", backup.name_any()))?;
+        let id = id.ok_or_else(|| format!("backup {} has no archive", backup.name_any()))?;
         let location = self.find_location(&backup.spec.location_ref.name).await?;
         let mut command = self.open_command(backup, seconds)?;
         command.args([id.as_str(), "--cluster", &self.cluster_uid, "--location"]).arg(location);
@@ -85,7 +85,8 @@ impl HostOpening {
         let mut program = self.spawn(command, request).await?;
         let line = program.answers.next_line().await.ok().flatten().unwrap_or_default();
         program.end().await?;
-        serde_json::from_str(&line).map_err(|error| format!("the answer of `lifeboat {subcommand}`: {error}"))
+        serde_json::from_str(&line)
+            .map_err(|error| format!("cannot parse the output of `lifeboat {subcommand}`: {error}"))
     }
 
     /// Secrets go in by standard input, where no other process sees them.
@@ -115,7 +116,10 @@ impl HostOpening {
             }
         };
         let unknown = |_elapsed| {
-            format!("{} was not told how the location {name} is reached: its agent's log says why", self.node)
+            format!(
+                "node {} does not have the settings of location {name}: see the log of its agent for the reason",
+                self.node
+            )
         };
         timeout(KNOWN_WITHIN, known).await.map_err(unknown)??;
         Ok(file)
@@ -174,7 +178,8 @@ impl OpeningProgram {
         let Self { child, stdin, answers: _ } = self;
         drop(stdin);
         let ended = timeout(ENDS_WITHIN, child.wait_with_output()).await;
-        let output = ended.map_err(|_elapsed| "it did not end in time, and was killed".to_owned())?;
+        let output = ended
+            .map_err(|_elapsed| "the lifeboat process on the node did not exit in time and was killed".to_owned())?;
         let output = output.map_err(|error| error.to_string())?;
         if output.status.success() { Ok(()) } else { Err(last_words(&output.stderr)) }
     }
@@ -183,7 +188,11 @@ impl OpeningProgram {
 /// What a program says in the end, without its name.
 fn last_words(stderr: &[u8]) -> String {
     let text = String::from_utf8_lossy(stderr);
-    let line = text.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("it was killed and said nothing");
+    let line = text
+        .lines()
+        .rev()
+        .find(|line| !line.trim().is_empty())
+        .unwrap_or("the lifeboat process on the node was killed and printed no error message");
     line.strip_prefix("lifeboat: ").unwrap_or(line).to_owned()
 }
 

@@ -210,7 +210,7 @@ impl MemberKeeper {
         let highest = Arc::clone(&self.highest);
         tokio::task::spawn_blocking(move || {
             if let Err(error) = highest.keep(now) {
-                tracing::warn!(%error, "the highest revision seen could not be saved to disk");
+                tracing::warn!(%error, "the highest observed revision could not be saved to disk");
             }
         });
     }
@@ -228,7 +228,7 @@ impl MemberKeeper {
                 // Deleted by somebody: made again.
                 ReportOutcome::Gone => kept.is_made = false,
                 ReportOutcome::NotOurs(words) => {
-                    tracing::warn!(words, "the API server refused this master's EtcdMember");
+                    tracing::warn!(words, "the API server refused this node's EtcdMember");
                     return Ok(());
                 }
             }
@@ -243,9 +243,9 @@ impl MemberKeeper {
         let nodes: Api<Node> = Api::all(self.client.clone());
         let node = match tokio::time::timeout(NODE_DEADLINE, nodes.get_opt(name)).await {
             Ok(Ok(Some(node))) => Ok(node),
-            Ok(Ok(None)) => Err("there is no Node of this name".to_owned()),
+            Ok(Ok(None)) => Err("no Node with this name exists".to_owned()),
             Ok(Err(error)) => Err(describe_api_error(&error)),
-            Err(_elapsed) => Err("no answer in time".to_owned()),
+            Err(_elapsed) => Err("the request to the API server timed out".to_owned()),
         };
         match node {
             Ok(node) => {

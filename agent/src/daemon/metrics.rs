@@ -51,32 +51,32 @@ impl AgentMetrics {
     pub fn new(version: &'static str) -> Self {
         let mut registry = Registry::with_prefix("lifeboat");
         let attempts = Family::<OutcomeLabel, Counter>::default();
-        registry.register("agent_backup_attempts", "Attempts at a backup, by outcome", attempts.clone());
+        registry.register("agent_backup_attempts", "Backup attempts, by outcome", attempts.clone());
         let stages = Family::<StageLabel, Histogram, fn() -> Histogram>::new_with_constructor(stage_histogram);
         registry.register_with_unit(
             "agent_backup_stage_duration",
-            "How long the stages of attempts at a backup took",
+            "Duration of the stages of backup attempts",
             Unit::Seconds,
             stages.clone(),
         );
         let bytes_read = Counter::default();
         registry.register_with_unit(
             "agent_snapshot",
-            "Snapshot bytes of backups that succeeded",
+            "Total size of the snapshots of successful backups",
             Unit::Bytes,
             bytes_read.clone(),
         );
         let bytes_stored = Counter::default();
         registry.register_with_unit(
             "agent_archive",
-            "Archive bytes of backups that succeeded",
+            "Total stored size of successful backups",
             Unit::Bytes,
             bytes_stored.clone(),
         );
         let member_usable = Gauge::<i64, AtomicI64>::default();
         registry.register(
             "agent_member_usable",
-            "1 while a backup could be taken from this master's etcd member, else 0",
+            "1 if a backup can be taken from this node's etcd member, otherwise 0",
             member_usable.clone(),
         );
         registry.register("agent_build", "Version of the agent", Info::new(vec![("version", version)]));

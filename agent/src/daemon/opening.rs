@@ -116,10 +116,12 @@ impl BackupOpener {
         };
         let served = match turns.try_acquire() {
             Ok(_turn) => self.serve(&request, &mut visitor).await,
-            Err(_) => Err(format!("{AT_ONCE} backups are open on {} already: choose another --master", self.node)),
+            Err(_) => {
+                Err(format!("{AT_ONCE} backups are already open on {}: choose another node with --node", self.node))
+            }
         };
         if let Err(message) = served {
-            tracing::warn!(backup = request.backup, message, "a backup is not open");
+            tracing::warn!(backup = request.backup, message, "a backup could not be opened or served");
             // Whoever left knows.
             let _ = visitor.tell(&OpeningAnswer::Refused { message }).await;
         }
@@ -139,15 +141,15 @@ impl BackupOpener {
         let backup = self.fetch_backup(&request.backup).await?;
         let permit = backup.annotations().get(label::OPEN).cloned().unwrap_or_default();
         let user = permitted_user(&permit, &request.key, Timestamp::now()).ok_or_else(|| {
-            format!("the permit of {} is not valid any more: type the same command again", request.backup)
+            format!("the permission to open backup {} is no longer valid: run the same command again", request.backup)
         })?;
         let mut alone = Some(self.opening.try_lock().map_err(|_busy| {
             format!(
-                "another backup is being opened on {}: try again in a minute, or choose another --master",
+                "another backup is being opened on {}: try again in a minute, or choose another node with --node",
                 self.node
             )
         })?);
-        tracing::info!(backup = request.backup, user, "a backup is opened");
+        tracing::info!(backup = request.backup, user, "opening a backup");
         let seconds = request.close_after_seconds;
         let starting = self.program.start(&backup, seconds, request.identity.as_deref());
         let Ok(started) = visitor.wait_for(starting).await else { return Ok(()) };
@@ -171,13 +173,13 @@ impl BackupOpener {
             }
         }
         let ended = program.end().await;
-        tracing::info!(backup = request.backup, user, "the backup is closed");
+        tracing::info!(backup = request.backup, user, "closed the backup");
         ended
     }
 
     pub async fn fetch_backup(&self, name: &str) -> Result<EtcdBackup, String> {
         let fetched = self.opener.fetch_backup(name).await.map_err(|error| error.to_string())?;
-        fetched.ok_or_else(|| format!("there is no EtcdBackup {name}"))
+        fetched.ok_or_else(|| format!("EtcdBackup {name} does not exist"))
     }
 
     /// An event that is not told changes nothing: the API server's audit log has the permit.
@@ -189,14 +191,14 @@ impl BackupOpener {
         let event = Event {
             type_: EventType::Normal,
             reason: EventReason::BackupOpened.as_str().to_owned(),
-            note: Some(format!("{user} reads it on {}, for {minutes} minutes at most", self.node)),
+            note: Some(format!("{user} opened this backup for reading on {}, for up to {minutes} minutes", self.node)),
             action: "Open".to_owned(),
             secondary: None,
         };
         match timeout(EVENT_WITHIN, recorder.publish(&event, &backup.object_ref(&()))).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::warn!(error = describe_api_error(&error), "the event was not published"),
-            Err(_elapsed) => tracing::warn!("the event was not published in time"),
+            Ok(Err(error)) => tracing::warn!(error = describe_api_error(&error), "the event could not be published"),
+            Err(_elapsed) => tracing::warn!("publishing the event timed out"),
         }
     }
 }

@@ -24,7 +24,12 @@ impl BackupOpener {
                 Some(OpeningAnswer::Open { kubeconfig, port: _ }) => break kubeconfig,
                 Some(OpeningAnswer::Waiting) => {}
                 Some(OpeningAnswer::Refused { message }) => return Err(message),
-                None => return program.end().await.and(Err("the backup was closed before it was open".to_owned())),
+                None => {
+                    return program
+                        .end()
+                        .await
+                        .and(Err("the process that opens the backup exited before the backup was ready".to_owned()));
+                }
             }
         };
         drop(alone);

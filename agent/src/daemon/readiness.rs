@@ -31,14 +31,14 @@ impl ReadinessNeed {
 
     const fn words(self) -> &'static str {
         match self {
-            Self::HostLock => "another agent on this master to exit",
+            Self::HostLock => "another agent on this node to exit",
             Self::ClusterId => "the UID of namespace kube-system",
             Self::Backups => "the API server to list EtcdBackups",
             Self::Locations => "the API server to list EtcdBackupLocations",
             Self::Restores => "the API server to list EtcdRestores",
             Self::Rehearsals => "the API server to list EtcdBackupSchedules",
             Self::Recoveries => "the API server to list EtcdRecoveries",
-            Self::Member => "the API server to accept this master's EtcdMember",
+            Self::Member => "the API server to accept this node's EtcdMember",
         }
     }
 }

@@ -51,7 +51,9 @@ pub async fn prove_opened(
     };
     let mut defined = stored.into_iter().flat_map(BTreeMap::keys).filter(has_definition);
     if let Some(directory) = defined.find(|directory| !listed.contains_key(*directory)) {
-        return Err(format!("the backup holds {directory}, and an API server does not serve them: look at their CRD"));
+        return Err(format!(
+            "the backup contains {directory} objects, but the API server does not serve them: check their CRD"
+        ));
     }
     compare_counts(&listed, stored)
 }
@@ -111,7 +113,7 @@ fn compare_counts(
     let objects: i64 = listed.values().map(|count| count.objects).sum();
     let summary = format!("an API server listed {objects} objects of {} kinds", listed.len());
     let Some(stored) = stored.filter(|stored| !stored.is_empty()) else {
-        return Ok(format!("{summary}; its manifest has no counts to compare them with"));
+        return Ok(format!("{summary}; the backup's manifest.json has no counts to compare with"));
     };
     let (mut differing, mut uncompared) = (Vec::new(), Vec::new());
     for (directory, stored) in stored.iter().filter(|(directory, _)| !INTERNAL.contains(&directory.as_str())) {
@@ -129,7 +131,7 @@ fn compare_counts(
         return Err(format!("an API server listed {}: do not rely on this backup", differing.join(", ")));
     }
     let rest = if uncompared.is_empty() { String::new() } else { format!(", except for {}", uncompared.join(", ")) };
-    Ok(format!("{summary}; the counts are those of the snapshot{rest}"))
+    Ok(format!("{summary}; the counts match the snapshot{rest}"))
 }
 
 #[cfg(test)]
@@ -142,7 +144,7 @@ mod tests {
             let listed = [("pods".to_owned(), ListedCount { objects: 2, is_at_revision })].into();
             compare_counts(&listed, Some(&stored.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect()))
         };
-        assert!(compare(true, &[("pods", 2), ("ranges", 1)]).unwrap().ends_with("those of the snapshot"));
+        assert!(compare(true, &[("pods", 2), ("ranges", 1)]).unwrap().ends_with("match the snapshot"));
         assert!(compare(true, &[("pods", 3)]).unwrap_err().contains("2 pods instead of 3"));
         assert!(compare(false, &[("pods", 3)]).unwrap().ends_with("except for pods (the copy was compacted)"));
         assert!(compare(true, &[("podsecuritypolicy", 1)]).unwrap().ends_with("podsecuritypolicy (not served)"));

@@ -17,7 +17,9 @@ pub async fn fetch_replaced_settings(
     let key = secret.data.as_ref().and_then(|data| data.get(SIGNING_KEY)).filter(|key| !key.0.is_empty());
     // Hashed again, so that the time of the comparison reveals nothing.
     if key.is_none_or(|key| Sha256::digest(settings_permit(&key.0, &restore_id)) != Sha256::digest(&permit)) {
-        return Err(format!("the request does not show that you can read the Secret {INSTALLATION_SECRET}"));
+        return Err(format!(
+            "the request was refused: it does not confirm that you can read the Secret {INSTALLATION_SECRET}"
+        ));
     }
     let node = LocalMaster::discover(host).await.map_err(|error| error.to_string())?;
     let read = tokio::task::spawn_blocking(move || read_replaced_settings(&node, &restore_id)).await;

@@ -77,7 +77,10 @@ impl RepeatedChecks {
         loop {
             let probe = self.access.probe(Some(&self.namespace)).await;
             if repair.attempt(&probe).await {
-                tracing::info!(binding = BINDING, "created a ClusterRoleBinding that the restored backup lacked");
+                tracing::info!(
+                    binding = BINDING,
+                    "created a ClusterRoleBinding that was missing from the restored backup"
+                );
             }
             let probe = probe.unwrap_or_else(|_| self.own_probe());
             let observed = probe.observe().await;

@@ -117,7 +117,7 @@ impl RestoreDetector {
         let after = before.advance(index, journaled, whole_seconds(Timestamp::now()));
         *self.position() = after;
         if after.detected != before.detected {
-            tracing::warn!(before = before.index, index, "etcd's raft index went back: the cluster was restored");
+            tracing::warn!(before = before.index, index, "etcd's raft index decreased: the cluster was restored");
         }
         let detector = Arc::clone(self);
         tokio::task::spawn_blocking(move || detector.save());

@@ -85,7 +85,7 @@ pub enum AgentError {
         source: std::io::Error,
     },
     /// Signals cannot be received.
-    #[error("cannot receive signals: {0}")]
+    #[error("cannot install signal handlers: {0}")]
     Signals(#[source] std::io::Error),
     /// The host's lock cannot be tried.
     #[error(transparent)]
@@ -94,7 +94,7 @@ pub enum AgentError {
     #[error(transparent)]
     Identity(#[from] HostIdentityError),
     /// The spool of an earlier process cannot be removed.
-    #[error("cannot empty the spool {path}: {source}", path = .path.display())]
+    #[error("cannot empty the spool directory {path}: {source}", path = .path.display())]
     Spool {
         /// Its directory.
         path: PathBuf,
@@ -102,7 +102,7 @@ pub enum AgentError {
         source: std::io::Error,
     },
     /// A task that must run for ever ended.
-    #[error("{0} ended unexpectedly")]
+    #[error("{0} stopped unexpectedly")]
     TaskEnded(&'static str),
 }
 
@@ -135,7 +135,7 @@ pub async fn run(config: AgentConfig) -> Result<(), AgentError> {
     let spool_dir = config.state_dir.join("spool");
     empty_spool(&spool_dir)?;
     if let Err(error) = none_if_missing(remove_remnants(&config.state_dir.join(crate::open_command::DIRECTORY))) {
-        tracing::warn!(%error, "copies of backups that were open at a power cut could not be removed from this master");
+        tracing::warn!(%error, "leftover copies of opened backups could not be removed from this node");
     }
     let host_id = read_or_mint_host_id(&config.state_dir)?;
     let cluster_uid = tokio::select! {
@@ -149,7 +149,9 @@ pub async fn run(config: AgentConfig) -> Result<(), AgentError> {
     let ended = tokio::select! {
         () = stop.cancelled() => Ok(()),
         _ = tasks.watches.join_next() => Err(AgentError::TaskEnded("a watch")),
-        _ = tasks.keepers.join_next() => Err(AgentError::TaskEnded("the upkeep of the EtcdMember or the keys")),
+        _ = tasks.keepers.join_next() => {
+            Err(AgentError::TaskEnded("a background task (such as updating the EtcdMember or the keys)"))
+        }
         _ = server.join_next() => Err(AgentError::TaskEnded("the health server")),
     };
     tracing::info!("stopping");
@@ -306,7 +308,7 @@ impl AgentParts {
         if restore {
             keepers.spawn(RestoreFollower::new(restorer, client.clone(), &reporter).run());
         } else if let Err(error) = guard.release() {
-            tracing::warn!(%error, "restores are disabled, but the guard could not be removed from this master");
+            tracing::warn!(%error, "restores are disabled, but the guard could not be removed from this node");
         }
         keepers.spawn(keyring.keep());
         let checker = RestoreChecker::new(client.clone(), namespace.clone());
@@ -351,7 +353,7 @@ impl AgentParts {
             restores: detector,
             guard,
             restore_disabled: restore_disabled
-                .map(|words| format!("{words}, or use `lifeboat restore` on the masters")),
+                .map(|words| format!("{words}, or run `lifeboat restore` on the control-plane nodes")),
             opening_port,
             out_of_reach,
             metrics,
@@ -384,7 +386,7 @@ fn empty_spool(path: &Path) -> Result<(), AgentError> {
 /// A damaged file must not keep backups from being taken; the next heartbeat writes it anew.
 fn load_highest(state_dir: &Path) -> HighestRevision {
     HighestRevision::load(state_dir).unwrap_or_else(|error| {
-        tracing::warn!(%error, "the highest revision seen could not be read");
+        tracing::warn!(%error, "the highest observed revision could not be read");
         HighestRevision::unknown(state_dir)
     })
 }
@@ -396,10 +398,10 @@ async fn fetch_cluster_uid(client: &Client, readiness: &AgentReadiness) -> Strin
         let words = match timeout(ASK_DEADLINE, namespaces.get("kube-system")).await {
             Ok(Ok(namespace)) => match namespace.uid() {
                 Some(uid) => return uid,
-                None => "it has no UID".to_owned(),
+                None => "the namespace has no UID".to_owned(),
             },
             Ok(Err(error)) => describe_api_error(&error),
-            Err(_elapsed) => "no answer in time".to_owned(),
+            Err(_elapsed) => "the request to the API server timed out".to_owned(),
         };
         tracing::warn!(error = words, "waiting for namespace kube-system");
         readiness.mark_failing(ReadinessNeed::ClusterId, &words);

@@ -168,7 +168,7 @@ impl<C> WorkTracker<C> {
             object = order.name,
             attempt = order.assignment.attempt,
             task = ?order.assignment.task,
-            "work begins"
+            "starting a task"
         );
         let work = Box::pin(Arc::clone(&self.carrier).carry(object, order, cancel.clone()));
         self.tasks.spawn(async {

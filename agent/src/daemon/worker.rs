@@ -65,7 +65,7 @@ pub async fn carry_out<K, R>(
                     tracing::debug!(object = order.name, "a heartbeat was refused")
                 }
                 Err(error) => {
-                    tracing::warn!(object = order.name, %error, "a heartbeat was lost");
+                    tracing::warn!(object = order.name, %error, "a heartbeat could not be sent");
                     pause = AFTER_A_LOST_HEARTBEAT;
                 }
             }
@@ -89,7 +89,7 @@ pub async fn carry_out<K, R>(
                 tracing::info!(
                     object = order.name,
                     attempt = order.assignment.attempt,
-                    "the object is gone, so the result is dropped"
+                    "the object was deleted, so the result is discarded"
                 );
                 return;
             }

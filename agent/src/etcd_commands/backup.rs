@@ -34,24 +34,25 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 #[derive(Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("to").required(true).multiple(true).args(["file", "location"]))]
 pub struct EtcdBackupArguments {
-    /// The file; never overwritten. `{time}` in its name becomes the time, such as 20261124-020304 (UTC).
+    /// The file to write. An existing file is never overwritten. `{time}` in the name is replaced by the time in UTC,
+    /// such as 20261124-020304.
     #[arg(long)]
     file: Option<PathBuf>,
-    /// Once the file is complete, remove the oldest files with the same name pattern, so that this many are left. Needs
-    /// `{time}` in the file's name.
+    /// After a successful backup, keep only the newest N files with the same name pattern. Requires `{time}` in the
+    /// file name.
     #[arg(long, value_name = "N", requires = "file", value_parser = clap::value_parser!(u16).range(1..))]
     keep_last: Option<u16>,
     #[command(flatten)]
     location: BackupLocationArguments,
-    /// Take the snapshot even if the member has no leader, so its data may be outdated: a last resort when the quorum
-    /// is lost. Only with --file.
+    /// Take the snapshot even if the member has no leader. Its data may be outdated, so use this only as a last resort
+    /// when quorum is lost. Requires --file.
     #[arg(long, requires = "file")]
     without_leader: bool,
-    /// Time limit for reading from etcd, in seconds (default 90): a slow reader makes its database grow. If given with
-    /// --file, it also covers writing to the disk.
+    /// Timeout for reading the snapshot from etcd, in seconds (default 90). A slow read makes etcd's database grow. If
+    /// you set it together with --file, it also covers writing to the disk.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     transfer_seconds: Option<u64>,
-    /// Print nothing on success: for cron, which mails all output.
+    /// Print nothing on success. Useful with cron, which sends all output by mail.
     #[arg(short, long)]
     quiet: bool,
     /// Output format.
@@ -67,10 +68,10 @@ pub struct EtcdBackupArguments {
 pub struct BackupCreateArguments {
     #[command(flatten)]
     location: BackupLocationArguments,
-    /// Time limit for reading from etcd, in seconds (default 90): a slow reader makes its database grow.
+    /// Timeout for reading the snapshot from etcd, in seconds (default 90). A slow read makes etcd's database grow.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     transfer_seconds: Option<u64>,
-    /// Print nothing on success: for cron, which mails all output.
+    /// Print nothing on success. Useful with cron, which sends all output by mail.
     #[arg(short, long)]
     quiet: bool,
     /// Output format.
@@ -92,7 +93,7 @@ const TRANSFER: u64 = 90;
 
 fn parse_seconds(text: &str) -> Result<u64, String> {
     let seconds = text.parse().ok().filter(|&seconds| seconds > 0);
-    seconds.ok_or_else(|| "write a number of seconds, such as 300 for five minutes".to_owned())
+    seconds.ok_or_else(|| "specify a number of seconds, such as 300 for five minutes".to_owned())
 }
 
 pub async fn run(
@@ -156,8 +157,8 @@ fn late(progress: &TaskProgress, limit: Duration) -> CommandError {
         None => "etcd had sent nothing".to_owned(),
     };
     CommandError::Failed(format!(
-        "the backup did not finish within {seconds} s, and no file was made: {read}. Allow more time with \
-         --transfer-seconds, or find out what slows etcd or the disk down"
+        "the backup did not finish within {seconds} s, and no file was created: {read}. Increase --transfer-seconds, \
+         or find out why etcd or the disk is slow"
     ))
 }
 
@@ -180,37 +181,37 @@ impl SnapshotFileTarget {
         let is_pipe = pattern.metadata().is_ok_and(|found| !found.is_file() && !found.is_dir());
         if is_pipe || pattern.as_os_str() == "-" {
             return refused(format!(
-                "a backup goes into a file, not into a pipe or a device: name one, such as --file 'etcd-{TIME}.db', \
+                "a backup cannot be written to a pipe or a device: specify a file, such as --file 'etcd-{TIME}.db', \
                  and compress it afterwards"
             ));
         }
         if pattern.starts_with("~") {
             return refused(format!(
-                "the shell did not expand ~ in {shown}: write the whole path, or \"$HOME/…\" in double quotes"
+                "the shell did not expand ~ in {shown}: use the full path, or \"$HOME/…\" in double quotes"
             ));
         }
         let is_dated = pattern.file_name().is_some_and(has_time);
         if pattern.is_dir() || shown.to_string().ends_with('/') {
             let example = shell_path(&pattern.join(format!("etcd-{TIME}.db")));
-            return refused(format!("{shown} is a directory: name a file in it, such as --file {example}"));
+            return refused(format!("{shown} is a directory: specify a file in it, such as --file {example}"));
         }
         if let Some(above) = directory_of(&pattern).filter(|above| has_time(above.as_os_str())) {
             return refused(format!(
-                "{TIME} is replaced in the file's name alone, not in the directory {}",
+                "{TIME} is replaced only in the file name, not in the directory {}",
                 above.display()
             ));
         }
         if let Some(above) = directory_of(&pattern).filter(|above| !above.is_dir()) {
             let (above, typed) = (above.display(), shell_path(above));
-            return refused(format!("there is no directory {above}: make it first, `mkdir -m 700 -p {typed}`"));
+            return refused(format!("the directory {above} does not exist: create it with `mkdir -m 700 -p {typed}`"));
         }
         if keep_last.is_some() && !is_dated {
-            return refused(format!("--keep-last needs {TIME} in the name of the file: {}", with_time(&pattern)));
+            return refused(format!("--keep-last needs {TIME} in the file name: {}", with_time(&pattern)));
         }
         if !is_dated && pattern.symlink_metadata().is_ok() {
             return refused(format!(
-                "{shown} exists already and is not overwritten. With {TIME} in its name each backup has a file of its \
-                 own: {}; --keep-last 14 then removes the oldest",
+                "{shown} already exists and is not overwritten. To write a new file for each backup, put {TIME} in the \
+                 name: {}; --keep-last 14 then keeps only the newest 14 files",
                 with_time(&pattern)
             ));
         }
@@ -256,8 +257,8 @@ impl SnapshotFileTarget {
                 let (path, made) = (path.display(), made.display());
                 let _ = writeln!(
                     std::io::stderr(),
-                    "lifeboat: {path} is not removed: it is of another cluster than {made}. Move it to another \
-                     directory"
+                    "lifeboat: {path} was not removed because it is from a different cluster than {made}. Move it to \
+                     another directory"
                 );
                 continue;
             }
@@ -413,19 +414,21 @@ mod tests {
         std::fs::write(dir.path().join("etcd.db"), "x").unwrap();
         for (name, keep, expected) in [
             ("etcd.db", None, "etcd-{time}.db'; --keep-last 14"),
-            ("", None, "is a directory: name a file in it, such as --file '"),
+            ("", None, "is a directory: specify a file in it, such as --file '"),
             ("missing/etcd.db", None, "mkdir -m 700 -p /"),
             // As a shell takes it.
             ("it's/etcd.db", None, r"/it'\''s'`"),
-            ("other.db", Some(7), "needs {time} in the name of the file: --file '"),
-            ("{time}/etcd.db", None, "in the file's name alone"),
+            ("other.db", Some(7), "needs {time} in the file name: --file '"),
+            ("{time}/etcd.db", None, "only in the file name"),
         ] {
             let error = SnapshotFileTarget::new(dir.path().join(name), keep).err().unwrap();
             assert!(error.to_string().contains(expected) && error.exit_code() == 4, "{error}");
         }
-        for (name, expected) in
-            [("-", "not into a pipe"), ("/dev/null", "not into a pipe"), ("~/etcd.db", "did not expand ~")]
-        {
+        for (name, expected) in [
+            ("-", "cannot be written to a pipe"),
+            ("/dev/null", "cannot be written to a pipe"),
+            ("~/etcd.db", "did not expand ~"),
+        ] {
             let error = SnapshotFileTarget::new(name.into(), None).err().unwrap();
             assert!(error.to_string().contains(expected) && error.exit_code() == 4, "{error}");
         }

@@ -6,44 +6,44 @@ use lifeboat_crds::Quantity;
 use lifeboat_crds::backup::VerificationLevel;
 use serde::Serialize;
 
-/// What was taken, for programs.
+/// The backup that was taken.
 #[derive(Clone, Debug, PartialEq, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "Taken")]
 pub struct BackupReport {
-    /// The file.
+    /// Path of the snapshot file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub file: Option<PathBuf>,
     /// Older files that were removed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub removed: Vec<PathBuf>,
-    /// URL of the archive's manifest in the location.
+    /// URL of the backup's `manifest.json` in the location.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub archive: Option<String>,
-    /// Identity of the backup in the location.
+    /// ID of the backup in the location.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup_id: Option<String>,
-    /// Bytes in the location, compressed.
+    /// Compressed size in the location, in bytes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stored_size_bytes: Option<u64>,
-    /// Bytes of the snapshot.
+    /// Size of the snapshot, in bytes.
     pub size_bytes: u64,
-    /// SHA-256 of the snapshot, hex.
+    /// SHA-256 of the snapshot, in hexadecimal.
     pub sha256: String,
     #[serde(skip)]
     pub is_encrypted: bool,
-    /// What was proven.
+    /// How thoroughly the snapshot was verified.
     pub verified: VerificationLevel,
-    /// Newest revision; nothing where the pages could not be read.
+    /// Newest revision. Null if the database pages could not be read.
     pub revision: Option<i64>,
-    /// Identity of the content.
+    /// Hash of the database's content.
     pub content_hash: Option<String>,
-    /// Entries of the database.
+    /// Number of entries in the database.
     pub keys: Option<u64>,
-    /// Names of the members in a file's snapshot.
+    /// Names of the etcd members in the snapshot. Only for a backup to a file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub members: Option<Vec<String>>,
-    /// Alarms that etcd had raised: they are in the snapshot.
+    /// etcd alarms that were active. The snapshot contains them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub alarms: Vec<String>,
 }
@@ -67,7 +67,7 @@ impl BackupReport {
             VerificationLevel::Content | VerificationLevel::Members => "every page in use verified",
         };
         let (place, more) = match (&self.file, &self.archive) {
-            (Some(file), _) => (file.display().to_string(), "Keep a copy off this master.".to_owned()),
+            (Some(file), _) => (file.display().to_string(), "Keep a copy on another machine.".to_owned()),
             (None, archive) => {
                 let id = self.backup_id.clone().unwrap_or_default();
                 (archive.clone().unwrap_or_default(), format!("See `lifeboat backup describe {id} --location FILE`."))

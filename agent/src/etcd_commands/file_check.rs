@@ -78,14 +78,14 @@ fn words_of(of_file: &ClusterEvidence, here: &ClusterEvidence) -> String {
     let named = of_file.uids.first().map_or(NO_CLUSTER, String::as_str);
     match (of_file.is_empty(), of_file.uids.is_empty(), here.uids.is_empty()) {
         (false, false, false) => format!(
-            "the file is of another cluster: its kube-system has UID {}, that in this master's data has {}; if this \
-             is intended, pass --allow-other-cluster {named}",
+            "the file is from another cluster: the UID of kube-system is {} in the file, but {} in this node's data. \
+             If this is intended, pass --allow-other-cluster {named}",
             uids(of_file),
             uids(here)
         ),
         (true, _, is_encrypted) => format!(
-            "the file holds no Kubernetes objects, like a snapshot of an etcd that started empty, and this master's \
-             data is of {}; if this is intended, pass --allow-other-cluster {named}",
+            "the file contains no Kubernetes objects, like a snapshot of an etcd that started empty, but this node's \
+             data belongs to {}. If this is intended, pass --allow-other-cluster {named}",
             if is_encrypted {
                 "a cluster that encrypts its objects".to_owned()
             } else {
@@ -93,10 +93,10 @@ fn words_of(of_file: &ClusterEvidence, here: &ClusterEvidence) -> String {
             }
         ),
         (false, is_file_encrypted, _) => format!(
-            "the file seems to be of another cluster. {} encrypted at rest, so the UID of kube-system cannot be \
-             compared, and the other details that identify a cluster differ; if you are sure of the file, pass \
-             --allow-other-cluster {named}",
-            if is_file_encrypted { "Its objects are" } else { "The objects in this master's data are" }
+            "the file seems to be from another cluster. {} encrypted at rest, so the UID of kube-system cannot be \
+             compared, and the other details that identify a cluster differ. If you are sure that this is the right \
+             file, pass --allow-other-cluster {named}",
+            if is_file_encrypted { "Its objects are" } else { "The objects in this node's data are" }
         ),
     }
 }

@@ -30,21 +30,21 @@ const BASE64: &[u8] = b"AAAAAAAAAAAEAAAAAAAAAO3aDO0";
 /// Kind of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 pub(super) enum FileKind {
-    /// A snapshot as etcd sends it.
+    /// An etcd snapshot.
     Snapshot,
-    /// etcd's database without the SHA-256 that ends a snapshot, as a copy of `member/snap/db`.
+    /// An etcd database without the SHA-256 checksum at the end of a snapshot, such as a copy of `member/snap/db`.
     DatabaseCopy,
-    /// A database of etcd that is not whole or not sound.
+    /// An etcd database that is incomplete or damaged.
     Damaged,
-    /// An archive of ours, or what else is compressed or encrypted like one.
+    /// A Lifeboat archive, or another file that is compressed or encrypted in the same way.
     Archive,
-    /// Compressed or packed by other programs.
+    /// A file that another tool has compressed, packed or encrypted.
     Packed,
-    /// Another file of etcd.
+    /// Another etcd file, such as a write-ahead log.
     OtherOfEtcd,
     /// Text.
     Text,
-    /// Nothing in it.
+    /// An empty file.
     Empty,
     /// A directory.
     Directory,
@@ -84,15 +84,15 @@ fn of_directory(path: &Path) -> ForeignFile {
     match databases.iter().find(|database| database.is_file()) {
         Some(database) => ForeignFile::new(
             FileKind::Directory,
-            "a directory of etcd's data",
+            "an etcd data directory",
             format!("stop etcd, then restore from its database {}", database.display()),
         ),
         None if path.join("manifest.json").is_file() => ForeignFile::new(
             FileKind::Directory,
-            "the directory of an archive",
-            "`lifeboat backup fetch` turns it into a verified snapshot",
+            "the directory of a backup in a location",
+            "run `lifeboat backup download` to get a verified snapshot",
         ),
-        None => ForeignFile::new(FileKind::Directory, "a directory", "name the file in it"),
+        None => ForeignFile::new(FileKind::Directory, "a directory", "specify a file in it"),
     }
 }
 
@@ -112,69 +112,79 @@ const MAGICS: &[(&[u8], FileKind, &str, &str)] = &[
         &[0x28, 0xb5, 0x2f, 0xfd],
         FileKind::Archive,
         "an archive, compressed with zstd",
-        "`zstd -d` turns it into a snapshot; `lifeboat backup fetch` does that and verifies it",
+        "run `lifeboat backup download` to get a verified snapshot, or decompress the file with `zstd -d`",
     ),
     (
         // age-encryption.org/v1.
         b"age-encryption.org/",
         FileKind::Archive,
         "an archive, encrypted with age",
-        "`age --decrypt -i KEYFILE`, then `zstd -d` turn it into a snapshot; `lifeboat backup fetch` does that and \
-         verifies it",
+        "run `lifeboat backup download` to get a verified snapshot, or decrypt the file with `age --decrypt -i \
+         KEYFILE` and decompress it with `zstd -d`",
     ),
     (
         b"-----BEGIN AGE ENCRYPTED FILE",
         FileKind::Packed,
         "encrypted with age, as text",
-        "`age --decrypt -i KEYFILE` it first",
+        "decrypt it with `age --decrypt -i KEYFILE` first",
     ),
-    (b"-----BEGIN PGP MESSAGE", FileKind::Packed, "encrypted with PGP, as text", "`gpg --decrypt` it first"),
+    (
+        b"-----BEGIN PGP MESSAGE",
+        FileKind::Packed,
+        "encrypted with PGP, as text",
+        "decrypt it with `gpg --decrypt` first",
+    ),
     (
         b"Salted__",
         FileKind::Packed,
         "encrypted with openssl",
-        "`openssl enc -d` it first, with the cipher that encrypted it",
+        "decrypt it with `openssl enc -d` first, using the cipher that it was encrypted with",
     ),
-    (&[0x1f, 0x8b], FileKind::Packed, "compressed with gzip", "`gunzip` it first"),
-    (b"BZh", FileKind::Packed, "compressed with bzip2", "`bunzip2` it first"),
-    (&[0xfd, b'7', b'z', b'X', b'Z', 0], FileKind::Packed, "compressed with xz", "`unxz` it first"),
-    (&[0x04, 0x22, 0x4d, 0x18], FileKind::Packed, "compressed with lz4", "`lz4 -d` it first"),
-    (&[0x89, b'L', b'Z', b'O'], FileKind::Packed, "compressed with lzop", "`lzop -d` it first"),
-    (&[0x1f, 0x9d], FileKind::Packed, "compressed with compress", "`uncompress` it first"),
-    (&[0x5d, 0, 0], FileKind::Packed, "compressed with lzma", "`unlzma` it first"),
-    (&[0x78, 0x01], FileKind::Packed, ZLIB, "`pigz -dz` it first"),
-    (&[0x78, 0x9c], FileKind::Packed, ZLIB, "`pigz -dz` it first"),
-    (&[0x78, 0xda], FileKind::Packed, ZLIB, "`pigz -dz` it first"),
+    (&[0x1f, 0x8b], FileKind::Packed, "compressed with gzip", "decompress it with `gunzip` first"),
+    (b"BZh", FileKind::Packed, "compressed with bzip2", "decompress it with `bunzip2` first"),
+    (&[0xfd, b'7', b'z', b'X', b'Z', 0], FileKind::Packed, "compressed with xz", "decompress it with `unxz` first"),
+    (&[0x04, 0x22, 0x4d, 0x18], FileKind::Packed, "compressed with lz4", "decompress it with `lz4 -d` first"),
+    (&[0x89, b'L', b'Z', b'O'], FileKind::Packed, "compressed with lzop", "decompress it with `lzop -d` first"),
+    (&[0x1f, 0x9d], FileKind::Packed, "compressed with compress", "decompress it with `uncompress` first"),
+    (&[0x5d, 0, 0], FileKind::Packed, "compressed with lzma", "decompress it with `unlzma` first"),
+    (&[0x78, 0x01], FileKind::Packed, ZLIB, "decompress it with `pigz -dz` first"),
+    (&[0x78, 0x9c], FileKind::Packed, ZLIB, "decompress it with `pigz -dz` first"),
+    (&[0x78, 0xda], FileKind::Packed, ZLIB, "decompress it with `pigz -dz` first"),
     // RFC 8878, a frame to be skipped.
-    (&[0x50, 0x2a, 0x4d, 0x18], FileKind::Packed, "compressed with zstd in several parts", "`zstd -d` it first"),
+    (
+        &[0x50, 0x2a, 0x4d, 0x18],
+        FileKind::Packed,
+        "compressed with zstd in several parts",
+        "decompress it with `zstd -d` first",
+    ),
     // RFC 9580: a key or a password for what follows.
-    (&[0x8c, 0x0d, 0x04], FileKind::Packed, PGP, "`gpg --decrypt` it first"),
-    (&[0x85, 0x01, 0x0c, 0x03], FileKind::Packed, PGP, "`gpg --decrypt` it first"),
-    (&[0x85, 0x01, 0x8c, 0x03], FileKind::Packed, PGP, "`gpg --decrypt` it first"),
-    (&[0x85, 0x02, 0x0c, 0x03], FileKind::Packed, PGP, "`gpg --decrypt` it first"),
-    (&[0x84, 0x5e, 0x03], FileKind::Packed, PGP, "`gpg --decrypt` it first"),
+    (&[0x8c, 0x0d, 0x04], FileKind::Packed, PGP, "decrypt it with `gpg --decrypt` first"),
+    (&[0x85, 0x01, 0x0c, 0x03], FileKind::Packed, PGP, "decrypt it with `gpg --decrypt` first"),
+    (&[0x85, 0x01, 0x8c, 0x03], FileKind::Packed, PGP, "decrypt it with `gpg --decrypt` first"),
+    (&[0x85, 0x02, 0x0c, 0x03], FileKind::Packed, PGP, "decrypt it with `gpg --decrypt` first"),
+    (&[0x84, 0x5e, 0x03], FileKind::Packed, PGP, "decrypt it with `gpg --decrypt` first"),
     (b"Rar!", FileKind::Packed, "a RAR archive", "unpack it with `unrar x` first"),
     (&[b'7', b'z', 0xbc, 0xaf, 0x27, 0x1c], FileKind::Packed, "a 7-Zip archive", "unpack it with `7z x` first"),
     (
         b"PK\x03\x04",
         FileKind::Packed,
-        "a zip archive, as k3s and RKE2 compress their snapshots",
-        "`unzip` it first; a cluster of k3s or RKE2 is restored by its own `--cluster-reset`, not by lifeboat",
+        "a zip archive, like the compressed snapshots of k3s and RKE2",
+        "unpack it with `unzip` first. To restore a k3s or RKE2 cluster, use its own `--cluster-reset`, not Lifeboat",
     ),
     (
         b"SQLite format 3\0",
         FileKind::Other,
         "an SQLite database, which k3s uses in place of etcd",
-        "k3s restores it: see its documentation",
+        "see the k3s documentation for how to restore it",
     ),
-    (b"\x7fELF", FileKind::Other, "a program", "name the file of the snapshot"),
+    (b"\x7fELF", FileKind::Other, "an executable", "specify the snapshot file instead"),
     (
         &[0xff, 0xfe],
         FileKind::Text,
-        "text in UTF-16, which PowerShell makes of any output redirected with `>`",
-        "the original bytes are lost: copy the snapshot again, with a program that copies files",
+        "UTF-16 text, which PowerShell writes when output is redirected with `>`",
+        "the original bytes are lost: copy the snapshot again, with a file transfer tool",
     ),
-    (BASE64, FileKind::Packed, "a database of etcd in base64", "`base64 -d` it first"),
+    (BASE64, FileKind::Packed, "an etcd database in base64", "decode it with `base64 -d` first"),
 ];
 
 const ZLIB: &str = "compressed with zlib, as Gardener's etcd-backup-restore may do";
@@ -189,13 +199,13 @@ fn of_head(head: &[u8]) -> Option<ForeignFile> {
         return of_database(head);
     }
     if head.len() > 8 && head.len() < META && head.iter().zip(FIRST_PAGE).all(|(found, first)| *found == first) {
-        let what = format!("a database of etcd that was cut off after {} bytes", head.len());
-        return Some(ForeignFile::new(FileKind::Damaged, what, "copy it again, or use another one"));
+        let what = format!("an etcd database that was cut off after {} bytes", head.len());
+        return Some(ForeignFile::new(FileKind::Damaged, what, "copy it again, or use another backup"));
     }
     if head.iter().all(|byte| *byte == 0) {
         let next =
             "the file was allocated but never written, as after a power cut or a failed copy: use another backup";
-        return Some(ForeignFile::new(FileKind::Damaged, "a file that begins with nothing but zeros", next));
+        return Some(ForeignFile::new(FileKind::Damaged, "a file that starts with only zeros", next));
     }
     if let Some((_, kind, what, next)) = MAGICS.iter().find(|(magic, ..)| head.starts_with(magic)) {
         return Some(ForeignFile::new(*kind, *what, *next));
@@ -203,14 +213,14 @@ fn of_head(head: &[u8]) -> Option<ForeignFile> {
     let of_etcd = |what: String, next| Some(ForeignFile::new(FileKind::OtherOfEtcd, what, next));
     if let Some(wal) = parse_wal_head(head) {
         return of_etcd(
-            format!("a write-ahead log of etcd, of member {:x} in cluster {:x}", wal.node_id, wal.cluster_id),
-            "it holds the latest requests, not the data: that is in member/snap/db",
+            format!("an etcd write-ahead log of member {:x} in cluster {:x}", wal.node_id, wal.cluster_id),
+            "it contains only recent requests; the data is in member/snap/db",
         );
     }
     if is_raft_snapshot(head) {
         return of_etcd(
-            "a Raft snapshot of etcd (member/snap/*.snap), which holds only the keys of API version 2".to_owned(),
-            "the data of Kubernetes is in member/snap/db",
+            "an etcd Raft snapshot (member/snap/*.snap), which contains only the keys of the v2 API".to_owned(),
+            "the Kubernetes data is in member/snap/db",
         );
     }
     if is_tar(head) {
@@ -222,17 +232,21 @@ fn of_head(head: &[u8]) -> Option<ForeignFile> {
     }
     if let Some(before) = memchr::memmem::find(head, &FIRST_PAGE) {
         let what =
-            format!("a database of etcd preceded by {before} bytes of something else, such as an SSH login banner");
-        let next = format!("`tail -c +{} FILE > OTHER` strips them", before + 1);
+            format!("an etcd database preceded by {before} bytes of something else, such as an SSH login banner");
+        let next = format!("remove these bytes with `tail -c +{} FILE > OTHER`", before + 1);
         return Some(ForeignFile::new(FileKind::Damaged, what, next));
     }
     if is_piece(head) {
-        let next = "put the pieces together in their order first: `cat PIECE… > FILE`";
-        return Some(ForeignFile::new(FileKind::Damaged, "a later piece of a database that was split", next));
+        let next = "join the pieces in the right order first: `cat PIECE… > FILE`";
+        return Some(ForeignFile::new(
+            FileKind::Damaged,
+            "one piece of a database that was split into several files",
+            next,
+        ));
     }
     Some(of_text(head).unwrap_or_else(|| {
-        let next = "name a snapshot, as `lifeboat etcd backup` or `etcdctl snapshot save` makes it";
-        ForeignFile::new(FileKind::Other, "neither a database of etcd nor anything else that lifeboat recognises", next)
+        let next = "specify a snapshot that was created by `lifeboat etcd backup` or `etcdctl snapshot save`";
+        ForeignFile::new(FileKind::Other, "not an etcd database, and its format is not recognised", next)
     }))
 }
 
@@ -246,13 +260,13 @@ fn of_database(head: &[u8]) -> Option<ForeignFile> {
         return None;
     }
     let next = "use another copy of it";
-    Some(ForeignFile::new(FileKind::Damaged, "a database whose first pages are both damaged", next))
+    Some(ForeignFile::new(FileKind::Damaged, "a database whose first two pages are both damaged", next))
 }
 
 fn changed_as_text() -> ForeignFile {
     ForeignFile::new(
         FileKind::Damaged,
-        "a database of etcd that was damaged by a program which took it for text",
+        "an etcd database that was damaged by a tool that treated it as text",
         "copy it again unchanged: with `scp`, in FTP's binary mode, or with `kubectl exec` without -t",
     )
 }
@@ -310,28 +324,31 @@ fn of_text(head: &[u8]) -> Option<ForeignFile> {
         return None;
     }
     let lower = text.get(..text.floor_char_boundary(SHOWN)).unwrap_or(text).to_ascii_lowercase();
-    let failed = "the download that made it failed: the text says why; fetch the snapshot again";
+    let failed = "the download failed, and this text may give the reason; download the snapshot again";
     let (what, next) = if lower.starts_with("<!doctype html") || lower.starts_with("<html") {
         ("an HTML page", failed)
     } else if lower.starts_with("<?xml") || lower.starts_with("<error") {
         ("XML, probably the error response of an object store", failed)
     } else if lower.starts_with('{') && text.contains("\"bumpTo\"") {
-        ("the order of a restore", "pass it with --order, and the snapshot that it belongs to with --file")
+        ("a restore request (.order file)", "pass it with --order, and the snapshot that it belongs to with --file")
     } else if lower.starts_with('{') && text.contains("\"backupId\"") {
-        ("the manifest of an archive", "`lifeboat backup fetch` turns the archive into a verified snapshot")
+        ("the manifest.json of a backup", "run `lifeboat backup download` to get a verified snapshot of that backup")
     } else if lower.starts_with('[') && lower.contains("etcdevent") {
         (
             "a delta snapshot of Gardener's etcd-backup-restore",
-            "it holds only changes: `etcdbrctl restore` applies them to the full snapshot before it",
+            "it contains only changes: `etcdbrctl restore` applies them to the full snapshot before it",
         )
     } else if lower.starts_with(['{', '[']) {
-        ("JSON", "name the file of the snapshot")
+        ("JSON", "specify the snapshot file instead")
     } else if lower.starts_with("version https://git-lfs") {
         ("a Git LFS pointer instead of the file", "`git lfs pull` fetches the file")
     } else if lower.starts_with("apiversion:") || lower.starts_with("---") {
-        ("YAML, as `kubectl get -o yaml` prints objects", "that is not a backup of etcd: `kubectl apply` reads it")
+        (
+            "YAML, like the output of `kubectl get -o yaml`",
+            "this is not an etcd backup; use `kubectl apply` for such files",
+        )
     } else {
-        ("text", "name the file of the snapshot")
+        ("text", "specify the snapshot file instead")
     };
     // Error pages say what happened in their title, stores in their message.
     let told = ["<title>", "<Message>", "<Code>"].iter().find_map(|tag| text.split_once(tag)?.1.split_once('<'));
@@ -389,19 +406,19 @@ mod tests {
             (&[0x8c, 0x0d, 0x04, 0x09, 0x03, 0x02], FileKind::Packed, "gpg --decrypt"),
             (b"[{\"etcdEvent\":{\"type\":0}}]abc", FileKind::Text, "full snapshot"),
             (&[0x08, 0x81, 0x02, 0x12, 0xff, 0x01, 0x0a, 0x20, b'{'], FileKind::OtherOfEtcd, "member/snap/db"),
-            (&lossy, FileKind::Damaged, "took it for text"),
-            (&line_ends, FileKind::Damaged, "took it for text"),
+            (&lossy, FileKind::Damaged, "treated it as text"),
+            (&line_ends, FileKind::Damaged, "treated it as text"),
             (&powershell, FileKind::Text, "PowerShell"),
-            (&damaged, FileKind::Damaged, "first pages"),
+            (&damaged, FileKind::Damaged, "first two pages"),
             (&database[5 * 4096..], FileKind::Damaged, "`cat PIECE"),
             (&database[5 * 4096 + 1234..], FileKind::Damaged, "`cat PIECE"),
-            (&recoded, FileKind::Damaged, "took it for text"),
+            (&recoded, FileKind::Damaged, "treated it as text"),
             (&[b"Welcome!\n", &database[..]].concat(), FileKind::Damaged, "`tail -c +10 FILE"),
             (b"<!DOCTYPE html><html><head><title>Sign in</title>", FileKind::Text, "HTML page (\"Sign in\")"),
             (s3, FileKind::Text, "The specified key does not exist."),
             (b"Error from server (NotFound): pods \"etcd\" not found\n", FileKind::Text, "Error from server"),
             (b"{\"payload\":{\"bumpTo\":5}}", FileKind::Text, "--order"),
-            (&[0x93, 0x00, 0xff, 0x17], FileKind::Other, "nor anything else"),
+            (&[0x93, 0x00, 0xff, 0x17], FileKind::Other, "not recognised"),
         ];
         for (head, kind, words) in cases {
             let found = of_head(head).unwrap_or_else(|| panic!("taken for a database: {words}"));

@@ -59,14 +59,14 @@ fn followed_words(
     }
     Some(if is_moved {
         format!(
-            "the kubelet still watches {etcd} and may start etcd before the other masters are ready: run `mkdir -p \
-             /root/manifest-copies && mv {etcd} /root/manifest-copies/` first"
+            "the kubelet still watches {etcd} and may start etcd before the other control-plane nodes are ready: run \
+             `mkdir -p /root/manifest-copies && mv {etcd} /root/manifest-copies/` first"
         )
     } else {
         format!(
-            "the kubelet watches {etcd} and restarts etcd whenever it stops. First move the control plane's manifests \
-             away on every master, on this one with `mkdir -p /root/manifests && mv {all} /root/manifests/`; then \
-             pass --manifest-dir /root/manifests",
+            "the kubelet watches {etcd} and restarts etcd whenever it stops. First move the control-plane manifests \
+             out of that directory on every control-plane node. On this node, run `mkdir -p /root/manifests && mv \
+             {all} /root/manifests/`. Then pass --manifest-dir /root/manifests",
             all = files_of(&[&CLIENTS[..], &[ETCD]].concat()),
         )
     })

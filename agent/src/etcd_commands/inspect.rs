@@ -33,7 +33,7 @@ use super::output::{OutputFormat, ProgressLine, print_report};
 const COUNTED_AT_ONCE: u64 = 500_000;
 
 const ETCD_PREFIX: &str = "/registry";
-const STOPPED: &str = "stopped before all of the file was read";
+const STOPPED: &str = "interrupted before the whole file was read";
 
 /// Flags of `etcd inspect`.
 #[derive(Debug, clap::Args)]
@@ -45,18 +45,18 @@ pub struct InspectArguments {
     output: OutputFormat,
 }
 
-/// What a file is, for programs.
+/// The result of inspecting a file.
 #[derive(Debug, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct InspectedFile {
     file: String,
     kind: FileKind,
-    /// The same in words.
+    /// Human-readable description of the file.
     description: String,
-    /// Whether `etcd restore` takes it as it is; a `DatabaseCopy` with `--skip-hash-check`.
+    /// Whether `etcd restore` accepts the file. A `DatabaseCopy` requires `--skip-hash-check`.
     is_restorable: bool,
     size_bytes: u64,
-    /// What it holds, where that is proven.
+    /// The content of the file, if it could be verified.
     #[serde(flatten)]
     content: Option<InspectedContent>,
 }
@@ -64,28 +64,28 @@ pub(super) struct InspectedFile {
 #[derive(Debug, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 struct InspectedContent {
-    /// SHA-256 of the file, hex.
+    /// SHA-256 of the file, in hexadecimal.
     sha256: String,
-    /// Identity of what the keys hold, as in the manifests of archives.
+    /// Hash of the database's content, as in a backup's `manifest.json`.
     content_hash: String,
-    /// HASH of `etcdutl snapshot status`, hex; it differs between members.
+    /// The HASH that `etcdutl snapshot status` shows, in hexadecimal. It differs between members.
     status_hash: String,
-    /// Version of etcd that wrote it, as far as the file says.
+    /// Version of etcd that wrote the file, if the file records it.
     etcd_version: Option<String>,
     /// Newest revision.
     revision: i64,
-    /// Revision up to which older versions of keys are gone.
+    /// Revision up to which the history was compacted.
     compact_revision: i64,
-    /// Newest time that stands in an object; nothing where none can be read.
+    /// Newest timestamp in any object. Null if no timestamp can be read.
     #[schemars(with = "Option<String>")]
     newest_object_time: Option<Timestamp>,
-    /// UID of the namespace kube-system; nothing where there is none that can be read.
+    /// UID of the kube-system namespace. Null if it is missing or cannot be read.
     cluster_uid: Option<String>,
-    /// Objects that are encrypted at rest.
+    /// Number of objects that are encrypted at rest.
     encrypted_objects: u64,
     members: Vec<InspectedMember>,
     alarms: Vec<InspectedAlarm>,
-    /// Objects of Kubernetes by resource.
+    /// Number of Kubernetes objects, by resource.
     objects: BTreeMap<String, u64>,
 }
 
@@ -93,24 +93,24 @@ struct InspectedContent {
 #[serde(rename_all = "camelCase")]
 struct InspectedMember {
     id: String,
-    /// Empty where the file does not name it.
+    /// Name of the member. Empty if the file does not record it.
     name: String,
     peer_urls: Vec<String>,
-    /// Whether it stands in etcd's list of members.
+    /// Whether the member is in etcd's member list.
     is_listed: bool,
     role: MemberRole,
 }
 
-/// What a member is to Raft.
+/// The role of a member in Raft.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 enum MemberRole {
-    /// It votes.
+    /// A voting member.
     Voter,
-    /// It only listens.
+    /// A member that receives data but does not vote.
     Learner,
-    /// It was removed, and the list still has it.
+    /// A member that was removed, but is still in the member list.
     Gone,
-    /// The file does not say who votes.
+    /// The file does not record which members vote.
     Unknown,
 }
 
@@ -119,9 +119,9 @@ enum MemberRole {
 struct InspectedAlarm {
     /// `NOSPACE` or `CORRUPT`.
     kind: String,
-    /// The member that it is about; nothing where that is not known.
+    /// ID of the affected member. Null if it is unknown.
     member_id: Option<String>,
-    /// Its name; nothing where the file has none.
+    /// Name of the affected member. Null if the file does not record it.
     member_name: Option<String>,
 }
 
@@ -165,47 +165,49 @@ fn inspect(path: &Path, stop: &AtomicBool) -> Result<(InspectedFile, Option<Stri
         Ok(kept) => kept,
         Err(FileRestoreError::Unsound { source: SnapshotError::PagesMissing { wanted, found }, .. }) => {
             let next = "the rest is missing: copy it again, or use another backup".to_owned();
-            let what = format!("a database of etcd that was cut off: it has {found} of its {wanted} pages");
+            let what = format!("an etcd database that was cut off: it has {found} of its {wanted} pages");
             return Ok((told(FileKind::Damaged, what), Some(next)));
         }
         Err(FileRestoreError::Unsound { source: SnapshotError::BucketMissing { .. }, .. }) => {
-            let next = "name a snapshot of etcd, or a copy of its member/snap/db".to_owned();
-            return Ok((told(FileKind::Other, "a bbolt database of another program".to_owned()), Some(next)));
+            let next = "specify an etcd snapshot, or a copy of its member/snap/db".to_owned();
+            return Ok((told(FileKind::Other, "a bbolt database of another application".to_owned()), Some(next)));
         }
         Err(FileRestoreError::Unsound { source, .. }) => {
             let is_sound = matches!(source, SnapshotError::ChecksumMismatch { .. })
                 && prove_kept_file(path, true, stop, |_| Ok(())).is_ok();
             let next = if is_sound {
-                "use another copy, or another backup. If there is none: every page in use is sound, so `lifeboat etcd \
-                 restore --skip-hash-check` accepts it, but any corrupted values are restored as they are"
+                "use another copy, or another backup. If you have neither, `lifeboat etcd restore --skip-hash-check` \
+                 accepts this file, because every page in use is intact. Any corrupted values are then restored as \
+                 they are"
             } else {
-                "it cannot be restored from: use another copy, or another backup"
+                "the file cannot be restored: use another copy, or another backup"
             };
             let next = next.to_owned();
             return Ok((
-                told(FileKind::Damaged, format!("a database, but not a sound etcd database: {source}")),
+                told(FileKind::Damaged, format!("a database, but not an intact etcd database: {source}")),
                 Some(next),
             ));
         }
         Err(FileRestoreError::TornCopy { source, .. }) => {
             let next = "copy it again with etcd stopped, or take a snapshot with `lifeboat etcd backup`".to_owned();
-            let what =
-                format!("an inconsistent (torn) copy of etcd's database, as copies made while etcd runs are: {source}");
+            let what = format!(
+                "an inconsistent copy of etcd's database, which happens if it is copied while etcd runs: {source}"
+            );
             return Ok((told(FileKind::Damaged, what), Some(next)));
         }
         Err(FileRestoreError::Interrupted) => return Err(CommandError::Failed(STOPPED.to_owned())),
         Err(error) => return Err(error.into()),
     };
     let (kind, description) = match (kept.has_checksum, kept.is_copy) {
-        (true, _) => (FileKind::Snapshot, "a snapshot of etcd; its SHA-256 is right, and every page in use is sound"),
+        (true, _) => (FileKind::Snapshot, "an etcd snapshot; its SHA-256 is correct, and every page in use is intact"),
         (false, true) => (
             FileKind::DatabaseCopy,
-            "a copy of etcd's database (member/snap/db); every page in use is sound, but there is no SHA-256 to \
+            "a copy of etcd's database (member/snap/db); every page in use is intact, but there is no SHA-256 to \
              verify the values: restore it with --skip-hash-check",
         ),
         (false, false) => (
             FileKind::DatabaseCopy,
-            "a snapshot of etcd without the SHA-256 at its end; every page in use is sound, but the values cannot be \
+            "an etcd snapshot without the SHA-256 at its end; every page in use is intact, but the values cannot be \
              verified: restore it with --skip-hash-check",
         ),
     };
@@ -364,9 +366,9 @@ impl InspectedContent {
         line("revision", &format!("{}, compacted up to {}", self.revision, self.compact_revision));
         let is_encrypted = self.encrypted_objects > 0;
         let newest = match (self.newest_object_time, is_encrypted) {
-            (Some(time), false) => format!("{time:.0}, the newest time in its objects"),
+            (Some(time), false) => format!("{time:.0}, the newest timestamp in its objects"),
             (Some(time), true) => {
-                format!("{time:.0}, the newest time in the objects that can be read; others are encrypted")
+                format!("{time:.0}, the newest timestamp in the objects that can be read; others are encrypted")
             }
             (None, true) => "unknown: its objects are encrypted at rest".to_owned(),
             (None, false) => "unknown: no object has a timestamp".to_owned(),
@@ -376,23 +378,23 @@ impl InspectedContent {
             (Some(uid), _) => format!("{uid}, the UID of kube-system"),
             (None, false) if is_encrypted => "unknown: the namespace kube-system is encrypted at rest".to_owned(),
             (None, false) => "unknown: there is no namespace kube-system that can be read".to_owned(),
-            (None, true) => "none: it holds no Kubernetes objects".to_owned(),
+            (None, true) => "none: the file contains no Kubernetes objects".to_owned(),
         };
         line("cluster", &cluster);
         for InspectedMember { id, name, peer_urls, is_listed, role } in &self.members {
             let name = if name.is_empty() { "without a name" } else { name };
             let role = match role {
-                MemberRole::Voter => "votes",
+                MemberRole::Voter => "voter",
                 MemberRole::Learner => "learner",
-                MemberRole::Gone => "removed, and still listed",
-                MemberRole::Unknown => "listed; the file does not say who votes",
+                MemberRole::Gone => "removed, but still listed",
+                MemberRole::Unknown => "listed; the file does not record which members vote",
             };
             let listed = if *is_listed { "" } else { ", not listed" };
             line("member", &format!("{name} ({id}) {}: {role}{listed}", peer_urls.join(",")));
         }
         for InspectedAlarm { kind, member_id, member_name } in &self.alarms {
             let member = member_name.as_ref().or(member_id.as_ref()).map_or("all members", String::as_str);
-            line("alarm", &format!("{kind} of {member}; it comes back with the restore"));
+            line("alarm", &format!("{kind} of {member}; it is restored together with the data"));
         }
         let total: u64 = self.objects.values().sum();
         line("objects", &total.to_string());

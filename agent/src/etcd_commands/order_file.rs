@@ -50,7 +50,7 @@ impl OrderFile {
             Ok(_) | Err(_) if is_replaced => Some(aside),
             Err(error) => {
                 return Err(CommandError::Refused(format!(
-                    "{error}; --replace-order makes a new one, and keeps the old file under another name"
+                    "{error}; --replace-order creates a new restore request and keeps the old file under another name"
                 )));
             }
             Ok(earlier) if was_followed(place, &earlier, &path)? => {
@@ -68,8 +68,9 @@ impl OrderFile {
     pub(super) fn remark(&self) -> Option<String> {
         let aside = self.aside.as_ref()?;
         Some(format!(
-            "This order takes the place of an older one, kept as {}. Every master needs the new one before etcd \
-             starts anywhere, including masters that have staged or carried out the old one.",
+            "This restore request replaces an older one, which is kept as {}. Every control-plane node needs the new \
+             request before you start etcd on any node. This includes nodes that have staged or performed the old \
+             request.",
             aside.display()
         ))
     }
@@ -86,7 +87,7 @@ impl OrderFile {
             return Ok(());
         }
         Err(CommandError::Refused(format!(
-            "{} was created while this command ran: is somebody else restoring this master?",
+            "{} was created while this command was running: check whether someone else is restoring this node",
             path.display()
         )))
     }
@@ -109,10 +110,10 @@ pub(super) fn was_followed(place: &EtcdDirectories, order: &FileOrder, path: &Pa
 
 fn followed_words(path: &Path, code: &str) -> String {
     format!(
-        "{} exists already, and this master was restored with it (order {code}). If other masters still need this \
-         restore, copy the order to them and pass it there with --order. To restore all masters again, pass \
-         --replace-order: that creates a new order and keeps this one under another name, and every master needs the \
-         new one before etcd starts anywhere",
+        "{} already exists, and this node was restored with it (restore request {code}). If other nodes still need \
+         this restore, copy that file to them and pass it with --order. To restore all nodes again, pass \
+         --replace-order, which creates a new request and keeps the old one under another name. Every control-plane \
+         node then needs the new request before you start etcd on any node",
         path.display()
     )
 }

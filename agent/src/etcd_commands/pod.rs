@@ -33,16 +33,17 @@ const INSTALLED: &str = "etcd-pod-installed";
 /// The supervisor and this master's manifest.
 #[derive(Debug, clap::Subcommand)]
 pub enum EtcdPodAction {
-    /// Put the supervisor into this master's manifest of etcd; the kubelet restarts etcd then.
+    /// Add the supervisor to this node's etcd manifest. The kubelet then restarts etcd.
     Install(EtcdPodInstallArguments),
-    /// Remove the supervisor from the manifest, changing nothing else; the kubelet restarts etcd then.
+    /// Remove the supervisor from the etcd manifest, and change nothing else. The kubelet then restarts etcd.
     Uninstall(EtcdPodManifestArguments),
 }
 
 /// Flags of `etcd-pod install`.
 #[derive(Debug, clap::Args)]
 pub struct EtcdPodInstallArguments {
-    /// Client URL of another member, if etcd on this master is down and cannot list them; may be given several times.
+    /// Client URL of another etcd member. Use it if etcd on this node is down and cannot list the members. Can be
+    /// repeated.
     #[arg(long = "endpoint", value_name = "URL")]
     endpoints: Vec<String>,
     #[command(flatten)]
@@ -59,15 +60,15 @@ pub struct EtcdPodManifestArguments {
     node: NodeArguments,
 }
 
-/// What is printed for programs.
+/// The change to the etcd manifest.
 #[derive(Debug, Serialize, schemars::JsonSchema)]
 #[schemars(rename = "Changed")]
 pub(super) struct ManifestChange {
     /// The manifest that was changed.
     manifest: PathBuf,
-    /// Whether the supervisor is in it now.
+    /// Whether the manifest now contains the supervisor.
     installed: bool,
-    /// What deserves attention, in words.
+    /// Human-readable notes and warnings.
     remarks: Vec<String>,
 }
 
@@ -107,9 +108,9 @@ pub async fn run_pod_action(action: EtcdPodAction, out: &mut (dyn Write + Send))
         check_understood(&node, &text)?;
         let insertion =
             SupervisorInsertion { directory: DIRECTORY.to_owned(), flags: flags(&node, given, &mut remarks).await? };
-        (insert_supervisor(&text, &insertion), "the kubelet restarts etcd under lifeboat's supervisor")
+        (insert_supervisor(&text, &insertion), "the kubelet restarts etcd under Lifeboat's supervisor")
     } else {
-        (remove_supervisor(&text), "the kubelet restarts etcd without lifeboat's supervisor")
+        (remove_supervisor(&text), "the kubelet restarts etcd without Lifeboat's supervisor")
     };
     let changed = changed.map_err(|words| CommandError::Refused(format!("{}: {words}", path.display())))?;
     // The mark is never there without the supervisor, whatever a kill cuts off.
@@ -121,7 +122,7 @@ pub async fn run_pod_action(action: EtcdPodAction, out: &mut (dyn Write + Send))
         crashsafe::remove_file(&mark)?;
         crashsafe::replace_file(&path, changed.as_bytes(), mode)?;
     }
-    let mut words = format!("{} is changed: {words}. Change one master at a time\n", path.display());
+    let mut words = format!("{} was changed: {words}. Change only one control-plane node at a time\n", path.display());
     words.extend(remarks.iter().map(|remark| format!("{remark}\n")));
     Ok(print_report(out, output, &words, &ManifestChange { manifest: path, installed: is_install, remarks })?)
 }
@@ -131,9 +132,8 @@ pub fn is_missing(node: &LocalMaster) -> Option<String> {
     let manifest = found.manifest.as_ref().filter(|_| !found.is_supervised)?;
     node.state_dir.join(INSTALLED).exists().then(|| {
         format!(
-            "lifeboat's supervisor was installed in front of etcd and is not in {} any more (`kubeadm upgrade` \
-             rewrites that file): run `lifeboat etcd-pod install` to add it again, or `lifeboat etcd-pod uninstall` \
-             to do without it",
+            "Lifeboat's supervisor was installed, but is no longer in {} (`kubeadm upgrade` rewrites that file): run \
+             `lifeboat etcd-pod install` to add it again, or `lifeboat etcd-pod uninstall` if you no longer want it",
             manifest.display()
         )
     })
@@ -145,21 +145,21 @@ fn check_nothing_is_pending(place: &EtcdDirectories, is_install: bool) -> Result
     let files = [place.restore_db(), place.failed(), place.command()];
     if let Some(path) = files.iter().find(|path| path.symlink_metadata().is_ok()) {
         return Err(CommandError::Refused(format!(
-            "{} exists, so an operation on this member has not finished: see `lifeboat etcd restore --status` and \
-             `lifeboat etcd status`, finish or cancel it, then try again",
+            "{} exists, so an operation on this member has not finished. Check it with `lifeboat etcd restore \
+             --status` and `lifeboat etcd status`. Finish or cancel the operation, then try again",
             path.display()
         )));
     }
     if find_unfinished_exchange(place)?.is_some() {
         return Err(CommandError::Refused(
-            "a restore was started on this master and has not finished: see `lifeboat etcd restore --status`".into(),
+            "a restore was started on this node and has not finished: see `lifeboat etcd restore --status`".into(),
         ));
     }
     let has_data = read_placed_cluster(place)?.is_some();
     if !is_install && !has_data {
         return Err(CommandError::Refused(
-            "this member has no data, and without the supervisor etcd could start an empty cluster in its place: \
-             re-initialise the member or restore it first"
+            "this member has no data, and without the supervisor etcd could start an empty cluster in its place: first \
+             repair the member with `lifeboat member repair`, or restore it"
                 .into(),
         ));
     }
@@ -176,7 +176,7 @@ fn check_program(node: &LocalMaster) -> Result<(), CommandError> {
         return Ok(());
     }
     Err(CommandError::Refused(format!(
-        "{} does not exist on this master: copy this program there, with mode 0755",
+        "{} does not exist on this node: copy the lifeboat binary there, with mode 0755",
         program.display()
     )))
 }
@@ -197,7 +197,7 @@ fn check_understood(node: &LocalMaster, text: &str) -> Result<(), CommandError> 
 async fn flags(node: &LocalMaster, given: Vec<String>, remarks: &mut Vec<String>) -> Result<Vec<String>, CommandError> {
     let found = node.discovery();
     let mount = found.volume_mount.as_ref().ok_or_else(|| {
-        CommandError::Refused("etcd's data volume is not known: see `lifeboat etcd validate`".to_owned())
+        CommandError::Refused("etcd's data volume could not be detected: run `lifeboat doctor`".to_owned())
     })?;
     let client = node.client().await?;
     let mut endpoints = given;
@@ -206,8 +206,8 @@ async fn flags(node: &LocalMaster, given: Vec<String>, remarks: &mut Vec<String>
         Err(error) => {
             endpoints.extend(guess_client_urls(&found.initial_cluster, &found.peer_urls, client.url()));
             let known = if endpoints.is_empty() {
-                "no other member is known to this master: give the client URL of one with `lifeboat etcd reinitialize \
-                 --endpoint URL`"
+                "this node knows no other etcd member: to repair its member, pass the client URL of another one with \
+                 `lifeboat member repair --endpoint URL`"
                     .to_owned()
             } else {
                 format!("the supervisor will look for the other members at {}", endpoints.join(", "))

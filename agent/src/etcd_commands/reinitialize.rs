@@ -33,19 +33,20 @@ pub struct ReinitializeArguments {
     /// Wait for the result.
     #[arg(long)]
     wait: bool,
-    /// How long to wait, in seconds; after that the work continues in the background (exit 3).
+    /// How long to wait, in seconds. After that, the command exits with code 3 and the repair continues in the
+    /// background.
     #[arg(long, default_value_t = 900, value_name = "SECONDS")]
     timeout: u64,
-    /// Client URL of another member, if this master has lost its list of members; may be given several times.
+    /// Client URL of another etcd member. Use it if this node has lost its member list. Can be repeated.
     #[arg(long = "endpoint", value_name = "URL")]
     endpoints: Vec<String>,
-    /// Continue even if no other member answers this master (it has no network, or cannot resolve their names). Use it
-    /// only if you know that all of them serve. For Kublr's own etcd pod; Lifeboat's supervisor checks the others
-    /// itself.
+    /// Continue even if this node cannot reach any other member, for example because it cannot resolve their names. Use
+    /// this only if you know that all other members are healthy. Applies to Kublr's own etcd pod; Lifeboat's supervisor
+    /// always checks the other members itself.
     #[arg(long)]
     no_quorum_check: bool,
-    /// Re-initialise even if that was done within the last 15 minutes and the member votes. Without it, the earlier
-    /// result is shown.
+    /// Repair the member again, even if it was repaired within the last 15 minutes and is a voting member. Without this
+    /// flag, the earlier result is shown.
     #[arg(long)]
     again: bool,
     /// Output format.
@@ -55,13 +56,13 @@ pub struct ReinitializeArguments {
     node: NodeArguments,
 }
 
-/// What is printed for programs without `--wait`; with it, what `command-result` holds is.
+/// The output if the command does not wait. If it waits, the output is the content of `command-result`.
 #[derive(Debug, Serialize, schemars::JsonSchema)]
 #[schemars(rename = "Written")]
 pub(super) struct ReinitializeReceipt {
-    /// `Written`, or `Begun` where no supervisor does it.
+    /// `Written` if etcd's pod performs the repair, or `Begun` if a service on the host does.
     outcome: &'static str,
-    /// The file, or the directory of the run.
+    /// Path of the command file, or of the repair's directory.
     command: PathBuf,
 }
 
@@ -77,7 +78,10 @@ pub async fn run(
         && !is_under_way(&place)?
         && let Some(done) = find_recent_result(&node, &place).await
     {
-        let words = format!("{} (nothing was done now; --again repeats it)\n", in_words(&done));
+        let words = format!(
+            "{} (this is the result of an earlier repair; pass --again to repeat the repair)\n",
+            in_words(&done)
+        );
         return Ok(print_report(out, output, &words, &done)?);
     }
     let begun = Timestamp::now();
@@ -119,14 +123,14 @@ impl BegunWork {
             Self::Command(place) => {
                 let who = if is_supervised { "etcd's supervisor" } else { "etcd's pod" };
                 let words = format!(
-                    "{} is written; {who} runs it within seconds, or at its next start. The result will be in {}\n",
+                    "{} was written; {who} runs it within seconds, or at its next start. The result will be in {}\n",
                     place.command().display(),
                     place.command_result().display()
                 );
                 (words, ReinitializeReceipt { outcome: "Written", command: place.command() })
             }
             Self::Run(run) => (
-                format!("started in the background. Progress: {}\n", run.root().display()),
+                format!("the repair was started in the background. Progress: {}\n", run.root().display()),
                 ReinitializeReceipt { outcome: "Begun", command: run.root().to_owned() },
             ),
         }
@@ -146,8 +150,8 @@ impl BegunWork {
         let progress = match self {
             Self::Command(place) if place.command().exists() => {
                 return format!(
-                    "{} was not taken yet, or the command has not finished: check that etcd's pod runs, and read its \
-                     log",
+                    "{} has not been picked up yet, or the repair has not finished: check that etcd's pod is running, \
+                     and read its log",
                     place.command().display()
                 );
             }
@@ -155,7 +159,7 @@ impl BegunWork {
             Self::Run(run) => run.root().to_owned(),
         };
         format!(
-            "still running in the background; the same command waits for it again. Progress: {}",
+            "the repair is still running in the background; run the same command again to wait for it. Progress: {}",
             progress.display()
         )
     }
@@ -181,7 +185,9 @@ async fn give_command(
     let next = read_pending(&place)?;
     if next != PendingRestore::Nothing {
         let words = describe_pending_restore(node, &place, next);
-        return Err(CommandError::Refused(format!("a restore comes first: {words}")));
+        return Err(CommandError::Refused(format!(
+            "the member cannot be repaired while a restore is pending: {words}"
+        )));
     }
     if !node.discovery().is_supervised && !is_given(&place) {
         // Lifeboat's supervisor asks the others itself, and refuses; whether another pod does, nobody knows.
@@ -192,7 +198,7 @@ async fn give_command(
     }
     if !write_command(&place, &endpoints)? && !waits {
         return Err(CommandError::Refused(format!(
-            "{} is there already: an earlier command has not finished; see `lifeboat etcd status`",
+            "{} already exists: an earlier command has not finished; see `lifeboat etcd status`",
             place.command().display()
         )));
     }

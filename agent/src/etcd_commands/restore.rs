@@ -40,51 +40,52 @@ use crate::etcd_pod::after_start::settle_after_start;
 #[command(group = clap::ArgGroup::new("what").required(true).multiple(true)
     .args(["file", "perform", "abort", "status", "after_start"]))]
 pub struct EtcdRestoreArguments {
-    /// The snapshot to restore from; the same on every master.
+    /// The snapshot file to restore. Use the same file on every control-plane node.
     #[arg(long)]
     file: Option<PathBuf>,
-    /// The order file, FILE.order, that the first master (sorted by name) wrote beside the snapshot; needed on every
-    /// other master.
+    /// The restore request, FILE.order, that the first node (sorted by name) wrote next to the snapshot. Required on
+    /// every other control-plane node.
     #[arg(long, requires = "file")]
     order: Option<PathBuf>,
-    /// Restore now, instead of at the next start of etcd; etcd and the API server must be stopped. Without --file:
-    /// carry out the staged restore, or finish an interrupted one.
+    /// Restore now, instead of at the next start of etcd. etcd and the API server must be stopped. Without --file,
+    /// perform the staged restore, or finish an interrupted one.
     #[arg(long)]
     perform: bool,
     /// Cancel the staged restore, or let etcd start again after a restore that failed.
     #[arg(long, conflicts_with_all = ["file", "perform", "status"])]
     abort: bool,
-    /// Show what is staged, what became of the last restore, and what old data is kept.
+    /// Show the staged restore, the result of the last restore, and the old data that is kept.
     #[arg(long, conflicts_with_all = ["file", "perform"])]
     status: bool,
-    /// Run on every master once the restored etcd serves: clear the alarms that came with the snapshot, and make room
-    /// in a database that is near its quota. etcd's supervisor does this by itself.
+    /// Clear the alarms that were restored with the snapshot, and free space in a database that is near its quota. Run
+    /// this on every control-plane node once the restored etcd is up. etcd's supervisor does this automatically.
     #[arg(long, conflicts_with_all = ["file", "perform", "abort", "status"])]
     after_start: bool,
-    /// A member of the restored cluster, if the list in the file is outdated; once for each master.
+    /// A member of the restored cluster. Use it if the member list in the file is outdated, once for each control-plane
+    /// node.
     #[arg(long = "member", value_name = "NAME=PEERURL", requires = "file", conflicts_with = "order",
         value_parser = parse_member)]
     members: Vec<MemberAddress>,
-    /// A member in the file that is gone for good or was renamed; for one without a name, its peer URL. May be given
-    /// several times.
+    /// A member in the file that is permanently lost or was renamed. If it has no name, specify its peer URL. Can be
+    /// repeated.
     #[arg(long, value_name = "NAME", requires = "file", conflicts_with = "order")]
     lost: Vec<String>,
-    /// Create a new order even if FILE.order exists or this master was restored with it; the old one is kept under
-    /// another name. Every master needs the new one before etcd starts anywhere.
+    /// Create a new restore request, even if FILE.order exists or this node was restored with it. The old request is
+    /// kept under another name. Every control-plane node needs the new request before you start etcd on any node.
     #[arg(long, requires = "file", conflicts_with = "order")]
     replace_order: bool,
     /// Accept a file whose final SHA-256 is wrong or missing, as in a copy of member/snap/db. Every page in use is
     /// still verified.
     #[arg(long, requires = "file")]
     skip_hash_check: bool,
-    /// Accept a file of another cluster, named by the UID of its kube-system namespace; `none` where the file names
-    /// none, because it holds no Kubernetes or is encrypted at rest.
+    /// Accept a file from another cluster. Specify the UID of that cluster's kube-system namespace, or `none` if the
+    /// file contains no Kubernetes objects or they are encrypted at rest.
     #[arg(long, value_name = "UID", requires = "file")]
     allow_other_cluster: Option<String>,
     /// Restore even if this node's encryption configuration cannot read the file's Secrets or other objects.
     #[arg(long, requires = "file")]
     allow_unreadable_data: bool,
-    /// Version of etcd on this master, if neither its image tag nor its data shows it.
+    /// Version of etcd on this node, if neither its image tag nor its data shows it.
     #[arg(long, value_name = "MINOR")]
     etcd_version: Option<EtcdMinorVersion>,
     /// Output format.
@@ -95,29 +96,29 @@ pub struct EtcdRestoreArguments {
 }
 
 pub fn parse_member(text: &str) -> Result<MemberAddress, String> {
-    let how = || "write it as NAME=https://HOST:2380, once for each master".to_owned();
+    let how = || "use the format NAME=https://HOST:2380, once for each control-plane node".to_owned();
     let (name, urls) = text.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or_else(how)?;
     let peer_urls = urls.split(',').map(parse_peer_url).collect::<Result<_, _>>().map_err(|_| how())?;
     Ok(MemberAddress { name: name.to_owned(), peer_urls })
 }
 
-/// How a node stands.
+/// The state of a restore from a file on this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 #[schemars(rename = "Stand")]
 enum FileRestoreState {
     /// Nothing is staged.
     Nothing,
-    /// The next start of etcd restores.
+    /// A restore is staged. It runs at the next start of etcd.
     Staged,
-    /// A restore failed, and no etcd is started.
+    /// A restore failed, and etcd stays stopped.
     Held,
-    /// The exchange was begun: it is ended before etcd may start.
+    /// The restored data is replacing the old data. This must finish before etcd can start.
     Swapping,
-    /// It was restored now.
+    /// This command completed the restore.
     Restored,
 }
 
-/// What is printed for programs.
+/// The status or result of a restore from a file.
 #[derive(Debug, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "Report")]
@@ -125,14 +126,14 @@ pub(super) struct FileRestoreReport {
     state: FileRestoreState,
     code: Option<String>,
     order_digest: Option<String>,
-    /// The order's file, where it was minted now.
+    /// Path of the restore request file, if this command created the request.
     order_file: Option<PathBuf>,
     volume: PathBuf,
     members: Vec<MemberAddress>,
     cluster_id: Option<String>,
     revision: Option<i64>,
     remarks: Vec<String>,
-    /// Old data that restores have put aside and nobody removed yet.
+    /// Old data that restores replaced, and that has not been removed yet.
     kept: Vec<PathBuf>,
     last_result: Option<FileRestoreResult>,
 }
@@ -153,8 +154,8 @@ pub async fn run(
         let (result, room) = settle_after_start(&node.client().await?, node.discovery().quota, &place).await?;
         let words = result.after_start.unwrap_or_default() + "\n";
         print_report(out, output, &words, &report(FileRestoreState::Nothing, &place, None))?;
-        let is_full = "etcd will soon take no writes: the data in use fills its quota. Raise --quota-backend-bytes in \
-                       its manifest";
+        let is_full = "etcd will soon refuse writes, because the data in use fills its quota. Increase \
+                       --quota-backend-bytes in the etcd manifest";
         return if room.is_full { Err(CommandError::Failed(is_full.to_owned())) } else { Ok(()) };
     }
     let done = tokio::task::spawn_blocking(move || run_blocking(&arguments, &node, stop.as_ref())).await;
@@ -188,7 +189,7 @@ fn run_blocking(
     }
     if !place.volume.is_dir() {
         return Err(CommandError::Refused(format!(
-            "etcd's data volume {} is not there: is its disk mounted?",
+            "etcd's data volume {} does not exist: check that its disk is mounted",
             place.volume.display()
         )));
     }
@@ -207,7 +208,7 @@ fn run_blocking(
             go_on(arguments, node, &place, &lock, Some(proven), stop)
         }
         (Some(_), true) => Err(CommandError::Refused(format!(
-            "nothing is staged by this command: {}",
+            "this command did not stage the file: {}",
             describe_pending_restore(node, &place, next)
         ))),
         (None, true) => go_on(arguments, node, &place, &lock, None, stop),
@@ -234,30 +235,32 @@ fn followed_order(place: &EtcdDirectories) -> Option<FileOrder> {
 
 pub(super) fn describe_pending_restore(node: &LocalMaster, place: &EtcdDirectories, next: PendingRestore) -> String {
     let order = followed_order(place).and_then(|order| order.digest().ok());
-    let code = order.map(|digest| format!(", order {}", short_code(&digest))).unwrap_or_default();
+    let code = order.map(|digest| format!(", restore request {}", short_code(&digest))).unwrap_or_default();
     let (perform, abort) = (node.restore_command("--perform"), node.restore_command("--abort"));
     let is_supervised = node.discovery().is_supervised;
     match next {
         PendingRestore::Nothing => format!("nothing is staged in {}{}", place.volume.display(), last_words(place)),
         PendingRestore::Held if is_supervised => {
             format!(
-                "a restore failed, and etcd is kept from starting on this master until you run `{abort}` or restore \
-                 again with --file"
+                "a restore failed, and etcd stays stopped on this node until you run `{abort}` or restore again with \
+                 --file"
             )
         }
         PendingRestore::Held => format!(
-            "a restore failed; do not start etcd on this master until you have run `{abort}` or restored again with \
+            "a restore failed; do not start etcd on this node until you have run `{abort}` or restored again with \
              --file"
         ),
         PendingRestore::Staged if node.reads_control_files() => format!(
-            "a restore is staged{code}; it runs at the next start of etcd (at once if etcd's pod is already waiting), \
-             or now with `{perform}`; `{abort}` cancels it"
+            "a restore is staged{code}. It runs at the next start of etcd, or immediately if etcd's pod is already \
+             waiting. To restore now, run `{perform}`. To cancel, run `{abort}`"
         ),
-        PendingRestore::Staged => format!("a restore is staged{code}; `{perform}` runs it, `{abort}` cancels it"),
+        PendingRestore::Staged => {
+            format!("a restore is staged{code}. To restore now, run `{perform}`. To cancel, run `{abort}`")
+        }
         PendingRestore::Exchanging => format!(
-            "the restored data is replacing the old data{code}, and that cannot be taken back any more; {}`{perform}` \
+            "the restored data is replacing the old data{code}, and this can no longer be cancelled; {}`{perform}` \
              finishes it. The old data is kept",
-            if is_supervised { "the next start of etcd, or " } else { "do not start etcd on this master until " }
+            if is_supervised { "the next start of etcd or " } else { "do not start etcd on this node until " }
         ),
     }
 }
@@ -265,9 +268,9 @@ pub(super) fn describe_pending_restore(node: &LocalMaster, place: &EtcdDirectori
 /// That the last restore is over, for whoever saw it cut off in its last moment and asks to go on.
 fn last_words(place: &EtcdDirectories) -> String {
     let Some(result) = FileRestoreResult::last_done(place) else { return String::new() };
-    let code = result.code.map(|code| format!(", order {code}")).unwrap_or_default();
+    let code = result.code.map(|code| format!(", restore request {code}")).unwrap_or_default();
     let when = result.completion_time.map(|time| format!(" at {time:.0}")).unwrap_or_default();
-    format!("; the last restore was done{when}{code}")
+    format!("; the last restore finished{when}{code}")
 }
 
 fn begin(
@@ -322,17 +325,17 @@ fn check_same(
 ) -> Result<ProvenSnapshot, CommandError> {
     let other = |what: &str| {
         CommandError::Refused(format!(
-            "a restore with another {what} was started on this master: `{}` continues that one, and `{}` shows its \
-             progress",
+            "a restore with a different {what} was started on this node: run `{}` to continue that restore, or `{}` to \
+             see its progress",
             node.restore_command("--perform"),
             node.restore_command("--status"),
         ))
     };
-    let pending = followed_order(place).ok_or_else(|| other("order, which cannot be read,"))?;
+    let pending = followed_order(place).ok_or_else(|| other("restore request, which cannot be read,"))?;
     if let Some(path) = &arguments.order
         && digest_of(&read_order(path)?, path)? != digest_of(&pending, path)?
     {
-        return Err(other("order"));
+        return Err(other("restore request"));
     }
     let is_member = |member: &MemberAddress| pending.members.iter().any(|other| other.name == member.name);
     if !arguments.members.is_empty()
@@ -354,7 +357,7 @@ fn check_obeyed(node: &LocalMaster, is_performed: bool) -> Result<(), CommandErr
     }
     if !node.reads_control_files() {
         return Err(CommandError::Refused(
-            "etcd's pod on this master does not look for restore.db: restore now with --perform, or run `lifeboat \
+            "etcd's pod on this node does not look for restore.db: restore now with --perform, or run `lifeboat \
              etcd-pod install` first"
                 .to_owned(),
         ));
@@ -378,7 +381,7 @@ fn words_of(
 ) -> String {
     let StagedRestore { order, proven: _, digest, order_file, remarks } = staged;
     let is_performed = arguments.perform;
-    let mut words = format!("order {}\n", short_code(digest));
+    let mut words = format!("restore request {}\n", short_code(digest));
     let mut line = |text: String| {
         let _ = writeln!(words, "{text}");
     };
@@ -396,15 +399,15 @@ fn words_of(
         }
         flags += if is_performed { " --perform" } else { "" };
         line(format!(
-            "Copy {} and the backup file to every other master, and run there:\n\n  {}\n",
+            "Copy {} and the backup file to every other control-plane node, and run this command there:\n\n  {}\n",
             shell_path(path),
             node.restore_command(&flags),
         ));
     }
     if !is_alone {
         line(format!(
-            "Every master ({}) needs the same file and the same order: compare the order code above. Do not start \
-             etcd on any master before all are ready.",
+            "Every control-plane node ({}) needs the same backup file and the same restore request: check that all \
+             nodes show the same request code as above. Do not start etcd on any node before all nodes are ready.",
             members.join(", ")
         ));
     }
@@ -414,8 +417,8 @@ fn words_of(
         let file = place.restore_db();
         line(if is_awaited {
             format!(
-                "etcd is being kept from starting on this master. If its pod is running, it restores from {} within \
-                 seconds; otherwise when the pod starts.",
+                "etcd is currently prevented from starting on this node. If its pod is running, the restore from {} \
+                 starts within seconds. Otherwise it starts when the pod starts.",
                 file.display()
             )
         } else {
@@ -431,9 +434,9 @@ fn words_of(
     line("When the control plane runs again, check the cluster with `lifeboat restore check`.".to_owned());
     if node.discovery().platform == Platform::Kublr && !node.discovery().is_supervised {
         line(
-            "Kublr's own etcd pod does the restore. It uses the file but ignores the order, so it sets no new cluster \
-             token and does not raise the revision: restart all kubelets and controllers afterwards, or run `lifeboat \
-             etcd-pod install` first."
+            "Kublr's own etcd pod does the restore. It uses the file but ignores the restore request, so it sets no \
+             new cluster token and does not increase the revision. Restart all kubelets and controllers afterwards, or \
+             run `lifeboat etcd-pod install` first."
                 .to_owned(),
         );
     }
@@ -441,10 +444,10 @@ fn words_of(
         let what = if node.discovery().is_supervised {
             "etcd's supervisor clears them after the start, and reports that in restore-result."
         } else {
-            "etcd takes no write until they are cleared. Once it serves again, run on every master: `lifeboat etcd \
-             restore --after-start`."
+            "etcd refuses writes until they are cleared. Once etcd is up again, run `lifeboat etcd restore \
+             --after-start` on every control-plane node."
         };
-        line(format!("The snapshot holds alarms, which are restored with it: {what}"));
+        line(format!("The snapshot contains alarms, which are restored with it: {what}"));
     }
     for remark in remarks {
         line(remark.clone());
@@ -488,12 +491,13 @@ fn go_on(
     let words = match perform_locked(&FileRestoreJob { place, tools: &tools, proven, stop }, lock, &mut say) {
         Ok(FileRestoreOutcome::Restored { result, old: _ }) => {
             // Again, because etcd's tool has said much since.
-            let code = result.code.map(|code| format!(" with order {code}")).unwrap_or_default();
-            let words = format!("restored; start etcd and the API servers once every master is restored{code}\n");
+            let code = result.code.map(|code| format!(" with restore request {code}")).unwrap_or_default();
+            let words =
+                format!("restored; start etcd and the API servers once every control-plane node is restored{code}\n");
             return Ok(FileRestoreAnswer::done(words, report(FileRestoreState::Restored, place, order.as_ref())));
         }
         Ok(FileRestoreOutcome::Nothing | FileRestoreOutcome::Held) => {
-            "the staged restore is no longer there: see `lifeboat etcd restore --status`".to_owned()
+            "the staged restore no longer exists: see `lifeboat etcd restore --status`".to_owned()
         }
         Err(error) => error.to_string(),
     };
@@ -519,7 +523,7 @@ fn abort(node: &LocalMaster, place: &EtcdDirectories, next: PendingRestore) -> R
         crashsafe::remove_file(&path)?;
     }
     sync_directory(&place.volume)?;
-    let message = "taken back before it was done; the old data is untouched".to_owned();
+    let message = "the restore was cancelled; the old data is unchanged".to_owned();
     let now = Timestamp::now();
     let result = FileRestoreResult {
         completion_time: Some(now),
@@ -528,8 +532,8 @@ fn abort(node: &LocalMaster, place: &EtcdDirectories, next: PendingRestore) -> R
     result.write(&place.result())?;
     remove_unused_staging(place)?;
     let warning = if was_failed {
-        "\nThe restore had failed on this master. If other masters were restored, this one no longer belongs to their \
-         cluster: restore it too, or have it join them with `lifeboat etcd reinitialize`."
+        "\nThe restore had failed on this node. If other nodes were restored, this node no longer belongs to their \
+         cluster: restore it too, or run `lifeboat member repair` to rejoin them."
     } else {
         ""
     };
@@ -543,7 +547,7 @@ fn show(node: &LocalMaster, place: &EtcdDirectories) -> Result<FileRestoreAnswer
     let report = report(stand_of(next), place, order.as_ref());
     let mut words = describe_pending_restore(node, place, next) + "\n";
     if let Some(result) = &report.last_result {
-        let code = result.code.as_ref().map(|code| format!(" (order {code})")).unwrap_or_default();
+        let code = result.code.as_ref().map(|code| format!(" (restore request {code})")).unwrap_or_default();
         let _ = writeln!(words, "last: {:?}{code}, {}: {}", result.state, result.start_time, result.message);
         if let Some(after) = &result.after_start {
             let _ = writeln!(words, "      {after}");

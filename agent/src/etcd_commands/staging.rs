@@ -74,8 +74,8 @@ pub fn prove_stopped(node: &LocalMaster, place: &EtcdDirectories) -> Result<Opti
     check_no_open_files(place)?;
     if let Some(address) = find_listening_address(&node.addresses()) {
         return Err(CommandError::Refused(format!(
-            "something answers at {address}: stop etcd and the API server on this master first, and keep them stopped \
-             until every master is ready"
+            "a process is listening on {address}: stop etcd and the API server on this node first, and keep them \
+             stopped until every control-plane node is ready"
         )));
     }
     Ok(lock)
@@ -90,8 +90,8 @@ fn check_order_fits(file: &Path) -> Result<(), CommandError> {
     }
     accessat(CWD, directory, Access::WRITE_OK, AtFlags::EACCESS).map_err(|error| {
         CommandError::Refused(format!(
-            "{} cannot be written to ({}), but the order for the other masters must be saved there, beside the file: \
-             copy the file to another directory first",
+            "{} is not writable ({}), but the restore request for the other nodes must be saved there, next to the \
+             file: copy the file to another directory first",
             directory.display(),
             std::io::Error::from(error),
         ))
@@ -106,8 +106,8 @@ fn check_outlasts(file: &Path, place: &EtcdDirectories) -> Result<(), CommandErr
         return Ok(());
     }
     Err(CommandError::Refused(format!(
-        "{} lies in etcd's own data, which this restore moves aside, and the other masters need the file too: run `cp \
-         {} /root/etcd-{}.db` first, and restore from that copy",
+        "{} is inside etcd's data directory, which this restore moves aside, and the other nodes need the file too: \
+         run `cp {} /root/etcd-{}.db` first, and restore from that copy",
         file.display(),
         shell_path(file),
         timestamped_name(),
@@ -159,7 +159,7 @@ pub fn stage_file(
     .map_err(|error| match error {
         // The file was sound where its order was made, and other masters may be restored by now.
         FileRestoreError::Unsound { .. } if order.is_some() => CommandError::Refused(format!(
-            "{error}. Nothing was changed here: copy the file from the first master again and repeat this command, \
+            "{error}. Nothing was changed here: copy the file from the first node again and repeat this command, \
              before you start etcd anywhere"
         )),
         error => error.into(),
@@ -196,7 +196,7 @@ pub fn stage_file(
     }
     let known = server.or_else(|| node.version_of_stopped_etcd()).ok_or_else(|| {
         CommandError::Refused(
-            "neither the image tag nor the data shows this master's etcd version: give it with --etcd-version, such \
+            "neither the image tag nor the data shows this node's etcd version: specify it with --etcd-version, such \
              as 3.6"
                 .to_owned(),
         )
@@ -272,7 +272,7 @@ fn read_live(place: &EtcdDirectories, stop: &AtomicBool, remarks: &mut Vec<Strin
     match prove_database(&database, stop) {
         Ok(found) => Some(found),
         Err(error) => {
-            remarks.push(format!("the revision and the members in this master's current data cannot be read: {error}"));
+            remarks.push(format!("the revision and the members in this node's current data cannot be read: {error}"));
             None
         }
     }

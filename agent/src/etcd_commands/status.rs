@@ -40,23 +40,23 @@ pub enum StatusDepth {
 #[schemars(rename = "Shown")]
 pub(super) struct EtcdStatusReport<'s> {
     host: &'s EtcdDiscovery,
-    /// The certificates in use, and when the client's ends.
+    /// When the etcd client certificate expires.
     #[schemars(with = "Option<String>")]
     certificate_ends: Option<Timestamp>,
-    /// Free bytes of the data volume.
+    /// Free space on the data volume, in bytes.
     free_bytes: Option<u64>,
     /// Version of etcdutl by minor version.
     tools: BTreeMap<String, String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     etcd: Option<EtcdReport>,
-    /// What waits in the data volume: restore.db, restore.db.failed, command.
+    /// Pending control files in the data volume: restore.db, restore.db.failed, command.
     waiting: Vec<PathBuf>,
     last_restore: Option<FileRestoreResult>,
     last_command: Option<CommandResult>,
-    /// Why this master could not take part in a restore of all masters.
+    /// Why this node cannot take part in a restore of all control-plane nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     restore_obstacle: Option<String>,
-    /// What keeps backups or restores from being done here; empty where all is well.
+    /// Problems that prevent backups or restores on this node. Empty if there are none.
     incomplete: Vec<String>,
 }
 
@@ -142,13 +142,13 @@ pub async fn run(
 /// Whether etcd is alive: what most people ask. A comment, so that all of it is YAML.
 fn summary(etcd: Option<&EtcdReport>, was_asked: bool) -> String {
     match etcd {
-        None if was_asked => "# etcd does not answer here".to_owned(),
-        None => "# etcd was not asked: `incomplete` says why".to_owned(),
+        None if was_asked => "# etcd does not answer on this node".to_owned(),
+        None => "# etcd was not contacted: see `incomplete` for the reason".to_owned(),
         Some(etcd) if !etcd.has_leader => {
-            "# etcd runs here and has no leader: a majority of its members is unreachable".to_owned()
+            "# etcd is running on this node, but has no leader: a majority of its members is unreachable".to_owned()
         }
         Some(etcd) if !etcd.alarms.is_empty() => format!(
-            "# etcd is alive, but takes no writes until its alarms are cleared ({}). That needs no restore",
+            "# etcd is alive, but refuses writes until its alarms are cleared ({}). You do not need a restore for this",
             etcd.alarms.join(", ")
         ),
         Some(etcd) if etcd.is_learner => "# etcd is alive; this member is a learner and has no vote yet".to_owned(),

@@ -70,11 +70,11 @@ async fn a_command_that_nobody_takes_is_not_waited_for_beyond_the_time_given() {
     // Given again, it is waited for again.
     for _ in 0..2 {
         let (code, words) = master.enter(&reinitialize).await;
-        assert!(code == 3 && words.contains("was not taken yet"), "{code}: {words}");
+        assert!(code == 3 && words.contains("has not been picked up yet"), "{code}: {words}");
         assert_eq!(std::fs::read_to_string(&command).unwrap(), "reinitialize\n");
     }
     let (code, words) = master.enter(&reinitialize[..2]).await;
-    assert!(code == 4 && words.contains("is there already"), "{code}: {words}");
+    assert!(code == 4 && words.contains("already exists"), "{code}: {words}");
 }
 
 /// Its own pod asks nobody, as far as anybody knows.

@@ -40,23 +40,27 @@ const NAMESPACE: &str = "lifeboat";
 /// Where to, and for whom.
 #[derive(Debug, clap::Args)]
 pub struct BackupLocationArguments {
-    /// Put the backup into a location instead of a file: the YAML of an EtcdBackupLocation. Credentials come from
-    /// `credentialsFile` beside the bucket in it (lines AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…, or the
-    /// credentials of another kind of store), from its Secret in the same file, or from the environment, as the store's
-    /// own tools read it; the CA from `caBundleFile` or its ConfigMap there; a directory from `spec.directory.path`.
+    /// The location to store the backup in, as a YAML file with an EtcdBackupLocation.
+    ///
+    /// Credentials are read from the file that `credentialsFile` specifies next to the bucket (with the lines
+    /// AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…, or the credentials of another kind of store), from the
+    /// location's Secret in the same YAML file, or from the environment variables that the store's own tools use. The
+    /// CA certificate is read from `caBundleFile`, or from the location's ConfigMap in the same YAML file. For a
+    /// directory, set `spec.directory.path`.
     #[arg(long, value_name = "FILE", env = LOCATION)]
     pub location: Option<PathBuf>,
-    /// Which location, if the file describes several.
+    /// Name of the location, if the file contains several.
     #[arg(long, value_name = "NAME", env = "LIFEBOAT_LOCATION_NAME")]
     name: Option<String>,
     /// UID of the cluster's kube-system namespace, if it cannot be read from etcd.
     #[arg(long, value_name = "UID", env = "LIFEBOAT_CLUSTER")]
     cluster: Option<String>,
-    /// Add this master to the location's owners (owner.json): for another master of the same cluster, if no agent does
-    /// that. Never use it in a second cluster that was restored from this one's backup.
+    /// Add this node to the location's owners (owner.json). Use it for another control-plane node of the same cluster,
+    /// if no agent adds it. Never use it in a second cluster that was restored from a backup of this cluster.
     #[arg(long, requires = "location")]
     join_owners: bool,
-    /// Put this master's keys and settings into the archive too, for `lifeboat rebuild`. The location must encrypt.
+    /// Include this node's control-plane keys and configuration in the backup, for `lifeboat rebuild`. Requires a
+    /// location with encryption.
     #[arg(long, requires = "location")]
     control_plane_files: bool,
     #[command(flatten)]
@@ -160,8 +164,8 @@ pub async fn upload_backup(
             if others.owner.uid == runner.cluster_uid && !others.is_replaced =>
         {
             CommandError::Refused(format!(
-                "the location belongs to other masters of this cluster, according to {}: if this is a master of the \
-                 same cluster, pass --join-owners to add it",
+                "the location is owned by other nodes of this cluster, according to {}: if this node belongs to the \
+                 same cluster, pass --join-owners to add it as an owner",
                 others.uri
             ))
         }
@@ -225,11 +229,11 @@ async fn fetch_uid_below(client: &MemberClient, prefix: &str) -> Result<String, 
         let why = if found.is_some() {
             "is encrypted at rest"
         } else {
-            "does not exist: does the API server use another --etcd-prefix?"
+            "does not exist (the API server may use another --etcd-prefix)"
         };
         CommandError::Refused(format!(
-            "the cluster's UID cannot be read from etcd, because {key} {why}. Pass --cluster, or set \
-             LIFEBOAT_CLUSTER once for all commands, with what this prints: kubectl get namespace kube-system -o \
+            "the cluster's UID cannot be read from etcd, because {key} {why}. Pass the UID with --cluster, or set \
+             LIFEBOAT_CLUSTER for all commands. To get the UID, run: kubectl get namespace kube-system -o \
              jsonpath='{{.metadata.uid}}'"
         ))
     })

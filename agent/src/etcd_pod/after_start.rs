@@ -11,15 +11,15 @@ use lifeboat_restore::file::outcome::FileRestoreResult;
 
 #[derive(Debug, thiserror::Error)]
 pub enum AfterStartError {
-    #[error("no restore from a file was done on this master: see `lifeboat etcd restore --status`")]
+    #[error("no restore from a file was performed on this node: see `lifeboat etcd restore --status`")]
     NotRestored,
     #[error(
-        "this master's etcd belongs to cluster {found}, but the restore created cluster {restored}: was the restore \
-         carried out on this master?"
+        "this node's etcd belongs to cluster {found}, but the restore created cluster {restored}: check that the \
+         restore was performed on this node"
     )]
     OtherCluster { found: String, restored: String },
     #[error(
-        "etcd has raised the alarm CORRUPT again after the snapshot's alarm was cleared: its members hold different \
+        "etcd has raised the alarm CORRUPT again after the snapshot's alarm was cleared: its members have different \
          data, and would diverge further. Compare them first: `etcdctl endpoint hashkv --cluster`"
     )]
     RaisedSince,
@@ -57,7 +57,7 @@ pub async fn settle_after_start(
         return Err(AfterStartError::RaisedSince);
     }
     let room = reclaim_space(client, quota).await?;
-    result.after_start = Some(format!("etcd serves; {}", room.words()));
+    result.after_start = Some(format!("etcd is running; {}", room.words()));
     result.write(&place.result())?;
     Ok((result, room))
 }

@@ -45,7 +45,7 @@ pub fn read_command(path: &Path) -> io::Result<CommandFileContent> {
         REINITIALIZE => CommandFileContent::Reinitialize,
         other => CommandFileContent::Refused {
             content: other.to_owned(),
-            words: format!("this command is not known; the only one is {REINITIALIZE:?}"),
+            words: format!("unknown command; the only supported command is {REINITIALIZE:?}"),
         },
     })
 }

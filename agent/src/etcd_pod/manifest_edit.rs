@@ -22,19 +22,21 @@ pub struct SupervisorInsertion {
 pub fn insert_supervisor(text: &str, insertion: &SupervisorInsertion) -> Result<String, String> {
     let SupervisorInsertion { directory, flags } = insertion;
     if text.contains(MARK) {
-        return Err("the supervisor is in the manifest already".to_owned());
+        return Err("the supervisor is already in the manifest".to_owned());
     }
-    let before = parse_static_pod(text).map_err(|error| format!("the manifest is not readable: {error}"))?;
-    let container = before.container_running("etcd").ok_or("the manifest runs no etcd")?;
+    let before = parse_static_pod(text).map_err(|error| format!("the manifest cannot be parsed: {error}"))?;
+    let container = before.container_running("etcd").ok_or("the manifest does not run etcd")?;
     if container.program() != Some("etcd") {
-        return Err("the manifest starts etcd through another program: add the supervisor by hand, as `lifeboat \
-                    etcd-pod -- etcd …`"
-            .to_owned());
+        return Err(
+            "the manifest starts etcd through another command: add the supervisor manually, as `lifeboat etcd-pod -- \
+             etcd …`"
+                .to_owned(),
+        );
     }
     let first = container.words().next().map(String::as_str).unwrap_or_default().to_owned();
     let mut lines: Vec<String> = text.split_inclusive('\n').map(str::to_owned).collect();
     let at = position(&lines, |line| item(line) == Some(first.as_str()))
-        .ok_or("etcd's command is not written as a list with one item per line; add the supervisor by hand")?;
+        .ok_or("etcd's command is not written as a list with one item per line; add the supervisor manually")?;
     let indent = indent_of(&lines[at]);
     let program = format!("{directory}/bin/lifeboat");
     let mut words = vec![program, "etcd-pod".to_owned()];
@@ -44,7 +46,8 @@ pub fn insert_supervisor(text: &str, insertion: &SupervisorInsertion) -> Result<
     if container.command.is_empty() {
         // Arguments alone go to the image's entry point, and Kublr's looks for restore.db itself.
         let args = at.checked_sub(1).filter(|&above| lines[above].trim() == "args:").ok_or(
-            "etcd's arguments do not begin an `args:` list; add the supervisor by hand, as the container's command",
+            "etcd's arguments are not at the start of an `args:` list; add the supervisor manually, as the container's \
+             command",
         )?;
         let key = format!("{}command:{MARK}\n", indent_of(&lines[args]));
         let ours: Vec<String> = std::iter::once(key).chain(ours).collect();
@@ -63,7 +66,7 @@ pub fn insert_supervisor(text: &str, insertion: &SupervisorInsertion) -> Result<
         let found: Vec<usize> = (0..lines.len()).filter(|&at| lines[at].trim_end().trim_start() == key).collect();
         let [at] = found[..] else {
             return Err(format!(
-                "the manifest does not have exactly one {key} in YAML block style; add the supervisor by hand"
+                "the manifest does not have exactly one {key} in YAML block style; add the supervisor manually"
             ));
         };
         let next = lines.get(at + 1).filter(|line| line.trim_start().starts_with("- "));
@@ -89,14 +92,14 @@ pub fn remove_supervisor(text: &str) -> Result<String, String> {
         .map_err(|error| format!("without the supervisor the manifest would be invalid: {error}"))?;
     match pod.container_running("etcd") {
         Some(container) if !container.is_supervised() => Ok(rest),
-        Some(_) => Err("the supervisor was also put in by hand; take it out by hand".to_owned()),
+        Some(_) => Err("the supervisor was also added manually; remove it manually".to_owned()),
         None => Err("without the supervisor the manifest would not run etcd".to_owned()),
     }
 }
 
 /// Whether the changed manifest means the old one with the supervisor, and nothing else.
 fn check(before: &StaticPod, after: &str, directory: &str) -> Result<(), String> {
-    let strange = || "the manifest cannot be edited safely; put the supervisor in by hand".to_owned();
+    let strange = || "the manifest cannot be edited safely; add the supervisor manually".to_owned();
     let changed = parse_static_pod(after).map_err(|_| strange())?;
     let (Some(old), Some(new)) = (before.container_running("etcd"), changed.container_running("etcd")) else {
         return Err(strange());
@@ -190,7 +193,7 @@ mod tests {
              - exec etcd\n",
             &corpus("kublr/etcd.manifest").replace("    args:\n", "    args:\n    # as ever\n"),
         ] {
-            assert!(insert_supervisor(text, &insertion()).is_err_and(|words| words.contains("by hand")), "{text}");
+            assert!(insert_supervisor(text, &insertion()).is_err_and(|words| words.contains("manually")), "{text}");
         }
     }
 

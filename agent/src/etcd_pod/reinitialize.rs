@@ -46,7 +46,7 @@ pub async fn reinitialize(settings: &SupervisorSettings, child: ChildHandle) {
     let mut logged = LastLogged::default();
     while let Err(error) = carry_out(settings, &child).await {
         if logged.is_news(&error) {
-            tracing::error!("the re-initialisation cannot continue: {error}");
+            tracing::error!("the member repair cannot continue: {error}");
         }
         tokio::time::sleep(LOOK_AGAIN).await;
     }
@@ -79,7 +79,7 @@ async fn carry_out(settings: &SupervisorSettings, child: &ChildHandle) -> Result
     let summary = run.summary();
     let (outcome, words) = match summary.started.filter(|_| end.rejoined) {
         Some(member) => {
-            (CommandOutcome::Done, format!("the member votes again as {member}, with the content of the others"))
+            (CommandOutcome::Done, format!("the member votes again as {member}, with the data of the other members"))
         }
         None => {
             let outcome = if summary.stopping { CommandOutcome::Failed } else { CommandOutcome::Refused };

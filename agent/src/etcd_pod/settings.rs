@@ -13,20 +13,22 @@ use lifeboat_master::host::endpoint::choose_endpoint;
 use lifeboat_master::host::static_pod::PodContainer;
 use lifeboat_master::host::variables::{ContainerEnvironment, EnvValue};
 
-/// Runs etcd under supervision, as the entry point of its container: obeys restore.db and command in its data volume.
+/// Run etcd under supervision, as the entry point of its container. The supervisor acts on the files restore.db and
+/// command in etcd's data volume.
 #[derive(Clone, Debug, clap::Args)]
 pub struct SupervisorArguments {
-    /// Root of etcd's data volume, where the control files are. Without it, the mount that holds --data-dir.
+    /// Root of etcd's data volume, which contains the control files. [default: the mount that contains --data-dir]
     #[arg(long, value_name = "DIR")]
     volume: Option<PathBuf>,
-    /// Directory of etcd's tools by minor version; if it has none, those in etcd's own directory are used.
+    /// Directory with etcd's tools, one subdirectory per minor version. If it has no tools, those next to the etcd
+    /// binary are used.
     #[arg(long, env = "LIFEBOAT_TOOLS_DIR", default_value = "/opt/lifeboat/tools")]
     tools_dir: PathBuf,
-    /// Client URL of another member, in case this one loses its list of members; may be given several times.
+    /// Client URL of another etcd member, in case this member loses its member list. Can be repeated.
     #[arg(long = "endpoint", value_name = "URL")]
     endpoints: Vec<String>,
-    /// Let etcd start a new cluster if its data directory is empty. By default etcd is not started then, because a
-    /// master whose disk was wiped would come up as a separate, empty cluster.
+    /// Let etcd start a new cluster if its data directory is empty. By default etcd is not started then, because a node
+    /// whose disk was wiped would come up as a separate, empty cluster.
     #[arg(long)]
     allow_new_cluster: bool,
     /// etcd and its arguments.
@@ -85,8 +87,8 @@ pub fn resolve_directories(
 ) -> Result<(EtcdDirectories, String), String> {
     if told.get("config-file").is_some() {
         return Err(
-            "etcd reads a configuration file, which the supervisor cannot change for a member that joins: give etcd's \
-                    settings as flags"
+            "etcd reads a configuration file, which the supervisor cannot change when a member rejoins: specify etcd's \
+             settings as flags"
                 .to_owned(),
         );
     }

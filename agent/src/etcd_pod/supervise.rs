@@ -85,15 +85,15 @@ async fn before_start(
             Ok(FileRestoreOutcome::Held) => {
                 work::refuse_beside_hold(settings, stuck);
                 Some(
-                    "a restore failed, see restore-result. The other masters may be restored already, so etcd stays \
-                     stopped until you run `lifeboat etcd restore --abort`, or restore again with `lifeboat etcd \
-                     restore --file FILE`"
+                    "a restore failed; see the file restore-result. The other control-plane nodes may already be \
+                     restored, so etcd stays stopped until you run `lifeboat etcd restore --abort`, or restore again \
+                     with `lifeboat etcd restore --file FILE`"
                         .to_owned(),
                 )
             }
             Err(error) => {
-                tracing::error!(%error, "the restore was not done");
-                Some(format!("the restore was not done: {error}"))
+                tracing::error!(%error, "the restore did not complete");
+                Some(format!("the restore did not complete: {error}"))
             }
         };
         let words = hold.or_else(|| why_not_to_start(settings, stuck))?;
@@ -117,15 +117,15 @@ fn why_not_to_start(settings: &SupervisorSettings, stuck: &mut UnremovableComman
         Ok(None) if work::take_command(settings, stuck) || work::may_start(settings) => None,
         Ok(None) => Some(
             "its data directory is empty, and with this manifest etcd would start a new, empty cluster. If the other \
-             masters still run, use `lifeboat etcd reinitialize`. If all members have lost their data, use `lifeboat \
-             etcd restore`. To create a new cluster, give the supervisor --allow-new-cluster"
+             members are still running, use `lifeboat member repair`. If all members have lost their data, use \
+             `lifeboat etcd restore`. To create a new cluster, pass --allow-new-cluster to the supervisor"
                 .to_owned(),
         ),
     }
 }
 
 fn spawn(line: &[OsString]) -> Result<Child, String> {
-    let [program, arguments @ ..] = line else { return Err("no program to run".to_owned()) };
+    let [program, arguments @ ..] = line else { return Err("no command to run".to_owned()) };
     let mut command = tokio::process::Command::from(child_command(program));
     // etcd ends where a variable says what a flag says too; flags are added for a member that joins.
     for flag in arguments.iter().filter_map(|word| word.to_str()?.strip_prefix("--")?.split('=').next()) {

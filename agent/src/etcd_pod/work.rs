@@ -78,7 +78,7 @@ pub fn take_command(settings: &SupervisorSettings, stuck: &mut UnremovableComman
 pub fn refuse_beside_hold(settings: &SupervisorSettings, stuck: &mut UnremovableCommand) {
     let is_under_way = !matches!(find_run(&settings.place), Ok(None));
     if !is_under_way && take_command(settings, stuck) {
-        let words = "a restore failed on this master and keeps etcd from starting: first run `lifeboat etcd restore \
+        let words = "a restore failed on this node and prevents etcd from starting: first run `lifeboat etcd restore \
                      --abort`, or restore again with --file"
             .to_owned();
         refuse(settings, REINITIALIZE, words);
@@ -106,7 +106,7 @@ fn may_remove(settings: &SupervisorSettings) -> bool {
 }
 
 pub fn refuse(settings: &SupervisorSettings, command: &str, words: String) {
-    tracing::warn!("command {command:?} is refused: {words}");
+    tracing::warn!("command {command:?} was refused: {words}");
     answer_command(&settings.place, command, CommandOutcome::Refused, words, Timestamp::now());
     command_file::remove_command(&settings.place.command());
 }

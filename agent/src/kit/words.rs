@@ -22,9 +22,9 @@ pub fn kit_text(kit: &DisasterKit, path: Option<&Path>) -> String {
         remarks,
         is_kublr,
     } = kit;
-    let unknown = || "not known".to_owned();
+    let unknown = || "unknown".to_owned();
     let mut text = format!(
-        "DISASTER KIT of a Kubernetes control plane, made by lifeboat {version} at {time}\n\n\
+        "DISASTER KIT for a Kubernetes control plane, created by lifeboat {version} at {time}\n\n\
          cluster (UID of kube-system): {}\netcd: {}\nmembers:\n",
         cluster.clone().unwrap_or_else(unknown),
         etcd_version.clone().unwrap_or_else(unknown),
@@ -35,12 +35,12 @@ pub fn kit_text(kit: &DisasterKit, path: Option<&Path>) -> String {
     for remark in remarks {
         let _ = writeln!(text, "MISSING: {remark}");
     }
-    text += "\nThis file holds no secrets. Keep these with it, where only administrators can read them:\n\
-             - the keys of the store: for S3 lines AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…, for Azure \
-             AZURE_STORAGE_KEY=…, for Google the JSON of the service account\n";
+    text += "\nThis file contains no secrets. Store the following with it, where only administrators can read them:\n\
+             - the credentials of the store. For S3: the lines AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…. For \
+             Azure: AZURE_STORAGE_KEY=…. For Google: the JSON key of the service account.\n";
     if locations.iter().any(|location| !location.recipients.is_empty()) {
-        text += "- the private key (AGE-SECRET-KEY-…) of one of the recipients below: without it the backups cannot \
-                 be opened\n";
+        text += "- the private key (AGE-SECRET-KEY-…) of one of the recipients below. Without it, you cannot \
+                 decrypt the backups.\n";
     }
     let file = path.and_then(Path::file_name).map_or("kit.txt".into(), shell_word);
     // What nobody signed is believed by its digest alone: the plan says which, and how.
@@ -52,23 +52,26 @@ pub fn kit_text(kit: &DisasterKit, path: Option<&Path>) -> String {
     let flags = format!("--location {}{trust}{identity}", shell_word(format!("{name}.yaml")));
     let _ = write!(
         text,
-        "\nRun all commands as root, in a directory with this file and the location file (see LOCATION below).\n\n\
-         THE MASTERS ARE THERE, AND THE API IS DEAD\n\
-         On one master. This shows a plan and a code; to carry it out, run it again with --approve CODE:\n\n  \
+        "\nRun all commands as root, in a directory that contains this file and the location file (see LOCATION \
+         below).\n\n\
+         IF THE CONTROL-PLANE NODES STILL EXIST, BUT THE KUBERNETES API IS DOWN\n\
+         1. On one control-plane node, show the plan. This changes nothing:\n\n  \
          export PATH=$PATH:/opt/lifeboat/bin\n  \
-         lifeboat restore start --latest {flags}\n\n\
-         It prints what to type on the others.\n\n\
-         ALL MASTERS ARE GONE\n"
+         lifeboat restore plan latest {flags}\n\n\
+         2. Review the plan. To start the restore, run `lifeboat restore approve` with the same arguments and \
+         --code CODE, where CODE is the approval code of the plan.\n\
+         3. That command prints a `lifeboat restore join` command. Run it on every other control-plane node.\n\n\
+         IF ALL CONTROL-PLANE NODES ARE LOST\n"
     );
     let flags = flags + &cluster.as_ref().map(|uid| format!(" --cluster {uid}")).unwrap_or_default();
     text += &if *is_kublr { kublr_text(members, &flags) } else { rebuild_text(kit, &flags, encrypted.is_some()) };
-    text += "\nAFTERWARDS, IN EITHER CASE\n\
-             Restart the kubelets of the workers. Persistent volumes are not restored: use their own \
-             backups.\n";
+    text += "\nAFTER THE RESTORE, IN ALL CASES\n\
+             Restart the kubelets on the worker nodes. Lifeboat does not restore persistent volumes: restore them from \
+             their own backups.\n";
     for location in locations {
         text += &location_text(location);
     }
-    text += "\nPUBLIC KEYS that prove who made a backup (--trust-keys takes this whole file)\n\n";
+    text += "\nPUBLIC KEYS that verify the signatures of backups (pass this whole file to --trust-keys)\n\n";
     text += &public_keys.concat();
     text
 }
@@ -76,28 +79,33 @@ pub fn kit_text(kit: &DisasterKit, path: Option<&Path>) -> String {
 fn rebuild_text(kit: &DisasterKit, flags: &str, is_encrypted: bool) -> String {
     let (when, pki) = match is_encrypted {
         true => ("Unless the schedule's condition Rebuildable is True, keep", ""),
-        false => ("Backups that are not encrypted hold no keys: keep", " --pki DIR"),
+        false => ("Unencrypted backups do not contain the control plane's keys, so keep", " --pki DIR"),
     };
     format!(
-        "{when} a copy of /etc/kubernetes/pki (--pki DIR) and of the API servers' encryption configuration \
-         (--encryption-provider-config FILE).\n\
-         The program is one static file. Keep a copy of /opt/lifeboat/bin/lifeboat, or get it from \
-         {repository}/releases/tag/v{version}. Its SHA-256 is {digest}.\n\
-         On a new machine with kubeadm, the kubelet and a container runtime; the first line shows the plan:\n\n  \
-         ./lifeboat rebuild {flags}{pki}\n  \
-         ./lifeboat rebuild {flags}{pki} --approve\n\n\
-         It names the version of kubeadm that it needs. If the cluster's endpoint cannot be kept, add --endpoint \
-         HOST:PORT. It prints what to type on the workers and on further masters. Be ready: workers that do not \
-         reach the new master within five minutes may have their pods evicted.\n\
-         For a drill, add --leave-location, or the real masters can no longer back up.\n",
+        "Prepare in advance:\n\
+         - {when} a copy of /etc/kubernetes/pki (for --pki DIR) and of the API servers' encryption configuration \
+         (for --encryption-provider-config FILE).\n\
+         - Keep a copy of /opt/lifeboat/bin/lifeboat, which is a single static binary, or download it from \
+         {repository}/releases/tag/v{version}. Its SHA-256 is {digest}.\n\n\
+         WARNING: If this is a drill, add --leave-location to the commands below. Otherwise the real control-plane \
+         nodes can no longer take backups.\n\
+         WARNING: If a worker node does not reach the new control-plane node within five minutes, its pods may be \
+         evicted. Be ready for step 4 before you start step 3.\n\n\
+         1. Set up a new machine with kubeadm, the kubelet and a container runtime.\n\
+         2. On that machine, show the plan. The output tells you which version of kubeadm is required. If the \
+         cluster's endpoint must change, add --endpoint HOST:PORT here and in step 3:\n\n  \
+         ./lifeboat rebuild {flags}{pki}\n\n\
+         3. Start the rebuild:\n\n  \
+         ./lifeboat rebuild {flags}{pki} --yes\n\n\
+         4. Run the commands that it prints for the worker nodes and for additional control-plane nodes.\n",
         repository = env!("CARGO_PKG_REPOSITORY"),
         version = env!("CARGO_PKG_VERSION"),
-        digest = kit.program_sha256.as_deref().unwrap_or("not known"),
+        digest = kit.program_sha256.as_deref().unwrap_or("unknown"),
     )
 }
 
 fn kublr_text(members: &[KitMember], flags: &str) -> String {
-    let minting = members.first().map_or("the first master by name", |member| member.name.as_str());
+    let minting = members.first().map_or("the first node (sorted by name)", |member| member.name.as_str());
     let more: String = members
         .iter()
         .filter(|member| !member.peer_urls.is_empty())
@@ -105,35 +113,45 @@ fn kublr_text(members: &[KitMember], flags: &str) -> String {
         .map(|member| format!(" \\\n         --member {member}"))
         .collect();
     format!(
-        "Backups hold none of Kublr's secrets: keep its secret store, and the API servers' encryption configuration. \
-         Keep the program and etcd's tools too: tar -C /opt -czf lifeboat.tgz lifeboat\n\
-         Have Kublr build the masters with the same names and addresses; on each: tar -C /opt -xzf lifeboat.tgz. Then \
-         the command above with --without-data, and what it prints on the others, with --without-data too. New masters \
-         make no backups until you give them the location: `kubectl get etcdbl -o wide` says how.\n\n\
-         THE SAME FROM A FILE, WHERE THE MASTERS DO NOT REACH THE LOCATION\n\
-         1. Where it is reached:\n\n  lifeboat backup fetch latest {flags} --file /root/etcd.db\n\n\
-         2. On all masters, type `service kublr stop; service kublr-kubelet stop; systemctl stop docker.socket; \
-         service docker stop`, wait until `pgrep -x etcd` finds nothing, and empty etcd's data volume \
-         (/mnt/master-pd/etcd).\n\
-         3. On {minting}, with that file; then copy the file and the .order file beside it to the others and type \
-         there what it prints:\n\n  lifeboat etcd restore --file /root/etcd.db --perform{more}\n\n\
-         4. On all, `service kublr start`. On the workers, `service kublr-kubelet restart`.\n"
+        "Prepare in advance:\n\
+         - Backups do not contain Kublr's secrets. Keep a copy of Kublr's secret store and of the API servers' \
+         encryption configuration.\n\
+         - Keep a copy of the lifeboat binary and etcd's tools: tar -C /opt -czf lifeboat.tgz lifeboat\n\n\
+         1. Let Kublr create new control-plane nodes with the same names and addresses.\n\
+         2. On each new node, run: tar -C /opt -xzf lifeboat.tgz\n\
+         3. Follow the steps of the previous section. Add --without-data to every `lifeboat restore` command, on all \
+         nodes.\n\
+         4. The new nodes take no backups until you make them owners of the location. For instructions, run `kubectl \
+         get etcdbl -o wide`.\n\n\
+         IF THE NEW NODES CANNOT REACH THE LOCATION, RESTORE FROM A FILE\n\
+         1. On a machine that can reach the location, download the backup:\n\n  \
+         lifeboat backup download latest {flags} --file /root/etcd.db\n\n\
+         2. On all control-plane nodes, run `service kublr stop; service kublr-kubelet stop; systemctl stop \
+         docker.socket; service docker stop`.\n\
+         3. On all control-plane nodes, wait until `pgrep -x etcd` prints nothing.\n\
+         4. On all control-plane nodes, empty etcd's data volume (/mnt/master-pd/etcd).\n\
+         5. Copy /root/etcd.db to {minting}, and run this command there:\n\n  \
+         lifeboat etcd restore --file /root/etcd.db --perform{more}\n\n\
+         6. Copy /root/etcd.db and /root/etcd.db.order to the other control-plane nodes.\n\
+         7. On each of those nodes, run the command that step 5 printed.\n\
+         8. On all control-plane nodes, run `service kublr start`.\n\
+         9. On the worker nodes, run `service kublr-kubelet restart`.\n"
     )
 }
 
 fn location_text(location: &KitLocation) -> String {
     let KitLocation { name, file, ca, needs_keys, recipients } = location;
-    let mut text = format!("\nLOCATION {name}: unless you kept {name}.yaml, write this into it");
+    let mut text = format!("\nLOCATION {name}: if you do not have {name}.yaml, save the YAML below under that name");
     if *needs_keys {
-        text += ". Put the keys of the store into the environment, or into a file whose path you add beside the \
-                 bucket as credentialsFile";
+        text += ". Set the credentials of the store as environment variables, or save them in a file and add its path \
+                 to the YAML as credentialsFile, next to the bucket";
     }
     let _ = write!(text, "\n\n{file}");
     if let Some(ca) = ca {
-        let _ = write!(text, "\nand this into ca.pem beside it\n\n{}\n", ca.trim_end());
+        let _ = write!(text, "\nSave the following as ca.pem in the same directory:\n\n{}\n", ca.trim_end());
     }
     if !recipients.is_empty() {
-        let _ = writeln!(text, "\nIts backups are encrypted to {}", shorten_recipients(recipients).join(", "));
+        let _ = writeln!(text, "\nThe backups are encrypted to {}", shorten_recipients(recipients).join(", "));
     }
     text
 }

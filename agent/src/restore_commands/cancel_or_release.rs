@@ -12,7 +12,7 @@ use lifeboat_restore::host_restores::restore_host::discover_restore_host;
 /// Flags of `restore cancel` and `restore release`.
 #[derive(Debug, clap::Args)]
 pub struct RestoreRequestArguments {
-    /// Which restore, if more than one is under way on this master.
+    /// ID of the restore, if more than one is in progress on this node.
     #[arg(long, value_name = "ID")]
     restore: Option<RestoreId>,
     #[command(flatten)]
@@ -29,17 +29,17 @@ pub async fn run(
     let standing = only_open(&site, restore.as_ref())?;
     if name == RELEASE && !standing.holds_before_release {
         return Err(HostRestoreError::Refused(
-            "this restore was started without holdBeforeRelease (--hold-before-release), so it needs no release"
+            "this restore was started without holdBeforeRelease (--hold), so it does not need to be released"
                 .to_owned(),
         ));
     }
     administrator::write_administrator_request(standing.directory.root(), name)?;
     let words = if name == RELEASE {
-        "this master starts its control plane as soon as the restore is committed. Run this command on every other \
-         master too"
+        "this node starts its control plane as soon as the restore is committed. Run this command on every other \
+         control-plane node too"
     } else {
-        "cancellation requested. Unless the restore is committed already, all masters put the old data back; see \
-         `lifeboat restore status`"
+        "cancellation requested. All nodes roll back to the old data, unless they have already committed the restore. \
+         See `lifeboat restore list` for the result"
     };
     writeln!(out, "{words}")?;
     Ok(())

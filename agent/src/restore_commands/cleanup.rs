@@ -17,16 +17,17 @@ use lifeboat_restore::host_restores::launch::is_running;
 use lifeboat_restore::host_restores::local_status::{cleanup_obstacle, local_restores};
 use lifeboat_restore::host_restores::restore_host::discover_restore_host;
 
-const NO_SUCH_NAME: &str = "this master has no old data of that name to remove: `lifeboat restore cleanup` lists what \
-                            it has";
+const NO_SUCH_NAME: &str =
+    "this node has no old data with that ID: run `lifeboat restore cleanup` to list the old data";
 
 /// Flags of `restore cleanup`.
 #[derive(Debug, clap::Args)]
 pub struct CleanupArguments {
-    /// The restore whose old data is removed. Without it, the old data is only listed.
+    /// ID of the restore whose old data to remove. Without this flag, the old data is only listed.
     #[arg(long, value_name = "ID", value_parser = parse_name)]
     restore: Option<String>,
-    /// The location of that restore is lost for good: stop trying to write this master's outcome there.
+    /// Stop trying to write this node's result to the location of the restore. Use it if the location is permanently
+    /// lost.
     #[arg(long, requires = "restore")]
     location_lost: bool,
     #[command(flatten)]
@@ -43,7 +44,7 @@ pub async fn run(arguments: CleanupArguments, out: &mut (dyn Write + Send)) -> R
             writeln!(out, "restore {name}: {}", path.display())?;
         }
         let words = if kept.is_empty() {
-            "no restore has left old data on this master"
+            "no restore has left old data on this node"
         } else {
             "nothing was removed; pass --restore ID to remove the old data of one restore"
         };
@@ -62,12 +63,16 @@ pub async fn run(arguments: CleanupArguments, out: &mut (dyn Write + Send)) -> R
     // The order and the journal stay: by them this restore never runs here again.
     let had_data = !find_old_data(&area).is_empty();
     remove_old_data(&area)?;
-    writeln!(out, "the data that restore {name} kept {}", if had_data { "is removed" } else { "was gone already" })?;
+    writeln!(
+        out,
+        "the old data of restore {name} {}",
+        if had_data { "was removed" } else { "had already been removed" }
+    )?;
     if location_lost {
         writeln!(
             out,
-            "this master no longer reports how the restore ended. If the location comes back, no new restore can \
-             start in it until you run `lifeboat restore join --location FILE` here"
+            "this node no longer tries to report the result of the restore. If the location becomes available again, \
+             no new restore can start in it until you run `lifeboat restore join --location FILE` on this node"
         )?;
     }
     Ok(())

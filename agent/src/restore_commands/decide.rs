@@ -24,17 +24,18 @@ use lifeboat_restore::host_restores::restore_host::{RestoreHost, discover_restor
 #[derive(Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("what").required(true).args(["surrender", "journals", "decision"]))]
 pub struct DecideArguments {
-    /// Stop this master from writing a decision, and print the path of its journal, to be copied to the master that
-    /// decides.
+    /// Prevent this node from writing a commit or rollback decision, and print the path of its journal. Copy that
+    /// journal to the node on which you decide.
     #[arg(long)]
     surrender: bool,
-    /// The journal of another master, surrendered and copied here; once for each of them.
+    /// The journal of another control-plane node, copied after you ran --surrender there. Repeat it for each of the
+    /// other nodes.
     #[arg(long = "journal", value_name = "NODE=FILE", value_parser = parse_journal)]
     journals: Vec<(NodeName, PathBuf)>,
-    /// A copy of decision.json, from the bucket or another master; no journals are needed with it.
+    /// A copy of decision.json, from the bucket or from another node. With this flag, no journals are needed.
     #[arg(long, value_name = "FILE")]
     decision: Option<PathBuf>,
-    /// Which restore, if more than one is under way on this master.
+    /// ID of the restore, if more than one is in progress on this node.
     #[arg(long, value_name = "ID")]
     restore: Option<RestoreId>,
     #[command(flatten)]
@@ -44,7 +45,7 @@ pub struct DecideArguments {
 fn parse_journal(text: &str) -> Result<(NodeName, PathBuf), String> {
     match text.split_once('=') {
         Some((node, path)) if !node.is_empty() && !path.is_empty() => Ok((NodeName(node.to_owned()), path.into())),
-        Some(_) | None => Err("write it as NODE=FILE".to_owned()),
+        Some(_) | None => Err("use the format NODE=FILE".to_owned()),
     }
 }
 
@@ -70,14 +71,14 @@ pub async fn run(arguments: DecideArguments, out: &mut (dyn Write + Send)) -> Re
             match word.verdict() {
                 Some(verdict) => writeln!(
                     out,
-                    "{verdict}. This master carries out that decision, and writes it to the location once that is \
-                     reachable again. Repeat this command on every other master, with the same journals"
+                    "{verdict}. This node applies that decision, and writes it to the location once the location is \
+                     reachable again. Repeat this command on every other control-plane node, with the same journals"
                 )?,
                 None => writeln!(
                     out,
-                    "no decision can be made by hand: both a commit and a rollback may have been sent to the \
-                     location, and only the location knows which one counts. This master's executor takes over again \
-                     and waits for the location"
+                    "the restore cannot be decided manually: both a commit and a rollback may have been sent to the \
+                     location, and only the location records which one is valid. This node's executor resumes, and \
+                     waits until the location is reachable"
                 )?,
             }
             Ok(())
@@ -94,8 +95,8 @@ pub async fn run(arguments: DecideArguments, out: &mut (dyn Write + Send)) -> Re
 fn words_of(judgement: &JournalJudgement, sealed: &SealedOrder) -> String {
     match judgement {
         JournalJudgement::Missing(seats) => format!(
-            "the journals of {} are missing: run `lifeboat restore decide --surrender` there, copy the journal that \
-             it names to this master, and pass --journal NODE=FILE for each",
+            "the journals of {} are missing: run `lifeboat restore decide --surrender` there, copy each journal to \
+             this node, and pass --journal NODE=FILE for each",
             sealed.name_members(seats)
         ),
         JournalJudgement::NotSurrendered(seats) => format!(
@@ -103,10 +104,11 @@ fn words_of(judgement: &JournalJudgement, sealed: &SealedOrder) -> String {
              journal after that",
             sealed.name_members(seats)
         ),
-        JournalJudgement::Contradiction => "one journal shows that the restore was committed, another that it was \
-                                            rolled back: do not start etcd or the API server on any master; see \
-                                            \"Damage\" in docs/restore-protocol.md"
-            .to_owned(),
+        JournalJudgement::Contradiction => {
+            "one journal shows that the restore was committed, another that it was rolled back: do not start etcd or \
+             the API server on any node; see \"Damage\" in docs/restore-protocol.md"
+                .to_owned()
+        }
         JournalJudgement::Tell(_) => String::new(),
     }
 }
@@ -124,8 +126,8 @@ async fn hand_over(
         administrator::write_administrator_request(directory.root(), SURRENDER)?;
         if !wait_until(EXECUTOR_ANSWERS_WITHIN, is_surrendered).await? {
             return Err(HostRestoreError::GoesOn(
-                "the executor has not surrendered its journal yet: it does so only once it is IN DOUBT; see `lifeboat \
-                 restore status`"
+                "the executor has not given up its right to decide yet: it does so only once the restore is IN DOUBT; \
+                 see `lifeboat restore list`"
                     .to_owned(),
             ));
         }
@@ -134,8 +136,8 @@ async fn hand_over(
     }
     writeln!(
         out,
-        "{} writes no decision from now on. Copy {} to the master that decides, and run there: lifeboat restore \
-         decide --journal {}=FILE …",
+        "{} will no longer write a decision. Copy {} to the node on which you decide, and run this command there: \
+         lifeboat restore decide --journal {}=FILE …",
         site.name,
         journal.display(),
         shell_word(&site.name.0)

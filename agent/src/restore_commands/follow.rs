@@ -40,31 +40,33 @@ pub async fn follow_restore(
                 writeln!(out, "{}: restored", site.name)?;
                 writeln!(
                     out,
-                    "The data that was replaced stays on this master: `lifeboat restore cleanup --restore {id}` \
-                     removes it. Do so before the next `kubeadm upgrade`, which copies all of etcd's data directory \
-                     onto the root disk"
+                    "The old data is kept on this node. To remove it, run `lifeboat restore cleanup --restore {id}`. \
+                     Do this before the next `kubeadm upgrade`, which copies etcd's whole data directory to the root \
+                     disk"
                 )?;
                 return Ok(());
             }
             Some(Outcome::RolledBack) => {
                 let why = standing.why.map(|why| format!(": {why}")).unwrap_or_default();
-                return Err(HostRestoreError::Failed(format!("nothing was restored, the old data is back{why}")));
+                return Err(HostRestoreError::Failed(format!(
+                    "the restore was rolled back, and the old data is in place{why}"
+                )));
             }
             None => {}
         }
         away = if is_running(directory.root())? { Duration::ZERO } else { away + LOOK_OFTEN };
         if away > STARTS {
             return Err(HostRestoreError::Failed(format!(
-                "this master has stopped working on the restore. For its log see {}. Continue with `lifeboat restore \
-                 join --location FILE`",
+                "the restore's executor on this node has stopped. For its log, see {}. To continue the restore, run \
+                 `lifeboat restore join --location FILE`",
                 log_of(&directory)
             )));
         }
         tokio::select! {
             () = cancel.cancelled() => {
                 return Err(HostRestoreError::GoesOn(
-                    "the restore continues in the background; see `lifeboat restore status`, or cancel it \
-                     with `lifeboat restore cancel`".to_owned(),
+                    "the restore continues in the background; see `lifeboat restore list`, or cancel it with `lifeboat \
+                     restore cancel`".to_owned(),
                 ));
             }
             () = tokio::time::sleep(LOOK_OFTEN) => {}

@@ -15,29 +15,29 @@ use lifeboat_restore::host_restores::launch::remove_unit;
 use lifeboat_restore::host_restores::restore_host::discover_restore_host;
 use tokio_util::sync::CancellationToken;
 
-/// The guard of this master.
+/// The guard of this node.
 #[derive(Debug, clap::Subcommand)]
 pub enum GuardCommand {
-    /// Install the guard, if no agent does. It protects this master only if it was installed before the master went
-    /// down.
+    /// Install the guard on a node that has no agent to install it. The guard protects a node only if it was installed
+    /// before the node went down.
     Install {
         #[command(flatten)]
         place: Box<ArchiveLocationArguments>,
         #[command(flatten)]
         node: Box<NodeArguments>,
     },
-    /// Remove the guard; refused while it holds this master.
+    /// Remove the guard. Refused while the guard is keeping etcd stopped on this node.
     Uninstall {
         #[command(flatten)]
         node: Box<NodeArguments>,
     },
-    /// Start the etcd and API server that the guard holds, with their existing data. Only if the other masters are back
-    /// on the same data.
+    /// Override the guard, and start etcd and the API server with this node's existing data. Use this only if the other
+    /// control-plane nodes are back on the same data.
     Overrule {
         #[command(flatten)]
         node: Box<NodeArguments>,
     },
-    /// Write and start the unit; agents do it from their containers.
+    /// Write and start the guard's systemd unit. Used internally by the agent.
     #[command(hide = true)]
     Launch {
         #[command(flatten)]
@@ -46,7 +46,7 @@ pub enum GuardCommand {
     /// Run the guard; its systemd unit does this. Without systemd, start it before the kubelet.
     #[command(hide = true)]
     Run {
-        /// Check once: exit code 0 if the control plane may run, 4 if it is held.
+        /// Check once, and exit with 0 if the control plane may run, or with 4 if the guard keeps it stopped.
         #[arg(long)]
         once: bool,
         #[command(flatten)]
@@ -81,11 +81,12 @@ async fn install(
     cache_location(&node.state_dir, &location.name(), &location.portable_files(place.keys())?)?;
     GuardDirectory::below(&node.state_dir).write_request(&GuardRequest { cluster, by: GuardRequester::Hand })?;
     if install_guard(node).await? {
-        writeln!(out, "{UNIT} guards this master")?;
+        writeln!(out, "{UNIT} now protects this node")?;
     } else {
         writeln!(
             out,
-            "this master has no systemd: arrange for `lifeboat restore guard run` to start before whatever starts etcd"
+            "this node has no systemd: make sure that `lifeboat restore guard run` starts before the service that \
+             starts etcd"
         )?;
     }
     Ok(())
@@ -98,7 +99,7 @@ async fn uninstall(node: &NodeArguments, out: &mut (dyn Write + Send)) -> Result
     }
     remove_unit(UNIT).await?;
     directory.remove()?;
-    writeln!(out, "this master has no guard any more; an agent with restores enabled would install it again")?;
+    writeln!(out, "the guard was removed from this node; an agent with restores enabled will install it again")?;
     Ok(())
 }
 
@@ -106,15 +107,15 @@ async fn overrule(node: NodeArguments, out: &mut (dyn Write + Send)) -> Result<(
     let directory = GuardDirectory::below(&node.state_dir);
     let Some(held) = directory.held()? else {
         return Err(HostRestoreError::Refused(
-            "the guard is not holding this master, so there is nothing to overrule".to_owned(),
+            "the guard is not keeping etcd stopped on this node, so there is nothing to overrule".to_owned(),
         ));
     };
     let site = discover_restore_host(node).await?;
     directory.overrule(&held)?;
     let words = match return_manifests(&site, &directory)? {
-        ManifestReturn::All => "etcd and API server start with this master's existing data",
+        ManifestReturn::All => "etcd and the API server start with this node's existing data",
         ManifestReturn::SetUpAnew => {
-            "this master was set up again from scratch, so the held manifests were not put back"
+            "this node was set up again from scratch, so the manifests that the guard had moved were not put back"
         }
     };
     writeln!(out, "{words}")?;

@@ -24,16 +24,16 @@ const LARGEST_CODE: u64 = 1 << 10;
 /// Flags of `restore join`.
 #[derive(Debug, clap::Args)]
 pub struct RestoreJoinArguments {
-    /// The join code that `restore start` printed. Without it, the installation's key on this master is tried, then you
-    /// are asked for the code.
+    /// The join code that was printed when the restore was started. Without it, the installation's key on this node is
+    /// tried first, and then you are asked for the code.
     #[arg(long, env = "LIFEBOAT_JOIN_CODE", hide_env_values = true)]
     code: Option<String>,
     #[command(flatten)]
     place: ArchiveLocationArguments,
     #[command(flatten)]
     unlock: IdentityArguments,
-    /// This master's disk was wiped: discard what is in etcd's data directory, where etcd may have started a new
-    /// cluster since.
+    /// Discard the contents of etcd's data directory. Use it if this node's disk was wiped, even if etcd has started a
+    /// new cluster there since.
     #[arg(long)]
     without_data: bool,
     /// Return without waiting for the restore to finish.
@@ -71,7 +71,7 @@ pub async fn run(
         seal_or_ask(&site, (&shelf.store, &shelf.cluster), given, ask).await?
     };
     start_executor_by_hand(&site, &id, &location, place.keys(), identity).await?;
-    writeln!(out, "{} takes part in restore {id}", site.name)?;
+    writeln!(out, "{} has joined restore {id}", site.name)?;
     out.flush()?;
     if detach {
         return Ok(());

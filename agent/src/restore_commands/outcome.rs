@@ -64,7 +64,7 @@ pub async fn run_check(
         ClusterCheckResult::Passed => Ok(()),
         ClusterCheckResult::Failed => Err(HostRestoreError::Failed("some checks failed".to_owned())),
         ClusterCheckResult::NotChecked | ClusterCheckResult::Pending => {
-            Err(HostRestoreError::Failed("some checks could not be made".to_owned()))
+            Err(HostRestoreError::Failed("some checks could not be completed".to_owned()))
         }
     }
 }

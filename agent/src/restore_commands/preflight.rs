@@ -12,7 +12,7 @@ pub struct PreflightArguments {
     /// UID of the cluster's kube-system namespace.
     #[arg(long)]
     cluster: String,
-    /// Files that describe locations.
+    /// The location files to check.
     #[arg(required = true)]
     locations: Vec<PathBuf>,
 }

@@ -37,7 +37,7 @@ use crate::etcd_commands::{BackupLocationArguments, CommandError, upload_backup}
 /// Flags of `restore run` and `restore run-member`.
 #[derive(Debug, clap::Args)]
 pub struct RestoreRunArguments {
-    /// ID of a restore that this master has joined, or of a re-initialisation that was started on it.
+    /// ID of a restore that this node has joined, or of a member repair that was started on it.
     #[arg(long, value_name = "ID")]
     pub(super) restore: RestoreId,
     #[command(flatten)]
@@ -57,8 +57,8 @@ pub async fn run(arguments: RestoreRunArguments, cancel: &CancellationToken) -> 
     }
     let location = LocationFile::read(&reach.location()).map_err(|error| {
         HostRestoreError::Refused(format!(
-            "this master does not know how to reach the location ({error}): run `lifeboat restore join --location \
-             FILE`"
+            "this node cannot read its saved copy of the location file ({error}): run `lifeboat restore join \
+             --location FILE`"
         ))
     })?;
     // A mount that is missing is a store that does not answer: the restore has its time-outs for that, once it runs.
@@ -79,8 +79,8 @@ pub async fn run(arguments: RestoreRunArguments, cancel: &CancellationToken) -> 
     };
     match ended {
         Some(ExecutorExit::Stopped) => return Ok(()),
-        Some(ExecutorExit::Over(outcome)) => tracing::info!(?outcome, "over"),
-        None => tracing::warn!("the restore was cleaned up before this master could write its outcome to the location"),
+        Some(ExecutorExit::Over(outcome)) => tracing::info!(?outcome, "the restore has finished"),
+        None => tracing::warn!("the restore was cleaned up before this node could write its result to the location"),
     }
     if read_local_status(&directory, &id)?.outcome == Some(Outcome::Committed) {
         name_old_data(&site.place.directory(id.as_str()))?;
@@ -137,8 +137,8 @@ async fn host_control(
 ) -> Result<MasterHostControl, HostRestoreError> {
     // Without them nothing is staged, and all give up: better than an executor that never begins.
     let identities = read_identities(reach.identity().as_deref()).unwrap_or_else(|error| {
-        tracing::warn!(%error, "the private key (age identity) of the backup cannot be used, so this master cannot \
-                                stage it");
+        tracing::warn!(%error,
+            "the private key (age identity) of the backup cannot be used, so this node cannot stage it");
         None
     });
     let supply = BackupSource {

@@ -20,7 +20,7 @@ pub async fn run(arguments: RestoreRunArguments, cancel: &CancellationToken) -> 
     let site = discover_restore_host(site).await?;
     let directory = MemberRunDirectory::of(&site.lifeboat(), &id);
     let mut runtime = runtime_for_member(&site, &directory)?;
-    let unknown = || HostRestoreError::Refused(format!("no re-initialisation with ID {id} was started on this master"));
+    let unknown = || HostRestoreError::Refused(format!("no member repair with ID {id} was started on this node"));
     let asked = directory.asked()?.ok_or_else(unknown)?;
     if directory.end()?.is_some() {
         notify_ready();

@@ -54,26 +54,26 @@ use crate::etcd_commands::{OutputFormat, parse_member};
 #[derive(Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("which").required(true).args(["backup", "latest"]))]
 pub struct RestoreStartArguments {
-    /// The backup: its backupId, or the name of its EtcdBackup.
+    /// The backup to restore: its ID, or the name of its EtcdBackup.
     pub(super) backup: Option<String>,
     #[arg(skip)]
     pub(super) is_undo: bool,
-    /// Use the newest backup in the location, not counting safety backups; name those with their ID.
+    /// Use the newest backup in the location. Safety backups are skipped; to restore one, specify its ID.
     #[arg(long)]
     latest: bool,
-    /// Start the restore. Takes the approval code that this command shows without --approve; the code changes when the
-    /// plan does.
+    /// Start the restore. CODE is the approval code that the plan shows. The code changes when the plan changes.
     #[arg(long, value_name = "CODE")]
     approve: Option<String>,
     #[command(flatten)]
     pub(super) place: ArchiveLocationArguments,
     #[command(flatten)]
     unlock: IdentityArguments,
-    /// SHA-256 of a snapshot whose manifest.json is not signed by a known key, to restore it anyway.
+    /// Restore a backup even though its manifest.json is not signed by a known key. Specify the SHA-256 of its
+    /// snapshot.
     #[arg(long, value_name = "SHA256")]
     pub(super) trust: Option<String>,
-    /// Accept the backup although this master's data does not show which cluster it belongs to. Takes the UID of
-    /// kube-system in the backup.
+    /// Accept the backup even though this node's data does not confirm that the backup is from this cluster. Specify
+    /// the UID of the kube-system namespace in the backup.
     #[arg(long, value_name = "UID")]
     pub(super) allow_other_cluster: Option<String>,
     /// Restore even if the encryption configuration cannot read the backup's Secrets or other objects.
@@ -83,38 +83,39 @@ pub struct RestoreStartArguments {
     /// backup's Secrets are readable.
     #[arg(long)]
     skip_inspection: bool,
-    /// A member of the cluster, if etcd is not serving and the backup's list is outdated; once for each master.
+    /// A member of the etcd cluster. Use it if etcd is down and the backup's member list is outdated, once for each
+    /// control-plane node.
     #[arg(long = "member", value_name = "NAME=PEERURL", value_parser = parse_member)]
     members: Vec<MemberAddress>,
-    /// A master that is off or destroyed; if it has no guard, wipe it before it is powered on. May be given several
-    /// times.
+    /// A control-plane node that is powered off or destroyed. If it has no guard, wipe it before you power it on again.
+    /// Can be repeated.
     #[arg(long, value_name = "NAME")]
     lost: Vec<String>,
-    /// Accept that the lost masters are a quorum. If they come back with their data and reach neither the other masters
-    /// nor the location, two clusters run.
+    /// Accept that the lost nodes form a quorum. If they start again with their old data, and can reach neither the
+    /// other nodes nor the location, you have two separate clusters.
     #[arg(long, requires = "lost")]
     acknowledge_lost_quorum: bool,
-    /// Whether to take a safety backup of the current state. Default: required if etcd serves on this master, otherwise
+    /// Whether to take a safety backup of the current state. Default: required if etcd is up on this node, otherwise
     /// skipped.
     #[arg(long, value_enum)]
     safety: Option<SafetyChoice>,
-    /// After the commit, keep the API down until `lifeboat restore release` was run on each master, so that you can
-    /// restore your volumes first.
+    /// After the commit, keep the Kubernetes API down until you run `lifeboat restore release` on each control-plane
+    /// node, so that you can restore your volumes first.
     #[arg(long)]
     hold_before_release: bool,
-    /// Time limit for staging the backup on all masters, in seconds.
+    /// Timeout for staging the backup on all nodes, in seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 3600,
         value_parser = clap::value_parser!(i64).range(60..=86_400))]
     stage_seconds: i64,
-    /// Longest time without API before the old data is put back, in seconds.
+    /// Maximum downtime of the Kubernetes API before the restore is rolled back, in seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 900,
         value_parser = clap::value_parser!(i64).range(60..=86_400))]
     outage_seconds: i64,
-    /// Every API server of this cluster uses the etcd of its own master only. Then etcd starts once instead of twice.
+    /// Confirm that every API server uses only the etcd member on its own node. etcd then starts once instead of twice.
     #[arg(long)]
     loopback_api_servers: bool,
-    /// This master's disk was wiped: discard what is in etcd's data directory, where etcd may have started a new
-    /// cluster since. The members are those of the backup's cluster, or those given with --member.
+    /// Discard the contents of etcd's data directory. Use it if this node's disk was wiped, even if etcd has started a
+    /// new cluster there since. The members are taken from the backup, or from --cluster-member.
     #[arg(long)]
     without_data: bool,
     /// Return without waiting for the restore to finish.
@@ -130,11 +131,11 @@ pub struct RestoreStartArguments {
 /// Whether the state about to be replaced is backed up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum SafetyChoice {
-    /// No restore without it.
+    /// Do not restore unless the safety backup succeeds.
     Required,
-    /// Tried once.
+    /// Try once, and continue if the safety backup fails.
     BestEffort,
-    /// Not taken.
+    /// Do not take a safety backup.
     Skipped,
 }
 
@@ -148,8 +149,8 @@ impl SafetyChoice {
     }
 }
 
-const AFTERWARDS: &str = "\nNow restart the kubelets of the workers. Persistent volumes were not restored: restore \
-                          them from their own backups.";
+const AFTERWARDS: &str = "\nNow restart the kubelets on the worker nodes. Persistent volumes were not restored: \
+                          restore them from their own backups.";
 const REAPPLY: &str = "To re-apply Lifeboat's settings from before the restore, run `lifeboat restore reapply`.";
 
 pub async fn run(
@@ -206,7 +207,7 @@ pub async fn run(
     let restore =
         approved_request(&site.name, next_free_attempt(&site, &found.manifest.snapshot.sha256)?, &request, &plan);
     let Some(read) = &arguments.approve else {
-        return show_plan(&plan, &restore.spec.approval, arguments.output, out);
+        return show_plan(&plan, &restore.spec.approval, arguments.is_undo, arguments.output, out);
     };
     check_approval(&plan, &restore.spec.approval, read)?;
     check_store_can_coordinate(shelf.store.as_ref(), &site.name).await?;
@@ -243,16 +244,14 @@ async fn begin(
     let without_data = if arguments.without_data { " --without-data" } else { "" };
     let sealed = seal_here(site, (&shelf.store, &shelf.cluster), Some(code)).await?;
     if sealed != *restore_id {
-        return Err(HostRestoreError::Failed(
-            "another restore started first: see `lifeboat restore status`".to_owned(),
-        ));
+        return Err(HostRestoreError::Failed("another restore started first: see `lifeboat restore list`".to_owned()));
     }
     writeln!(
         out,
-        "restore {restore_id} is ordered. Run on every other master, within {} s:\n\n  lifeboat restore join \
-         --location FILE{key_file}{without_data} --code {}\n\nKeep the code secret: until the restore is over, it is \
-         as powerful as a root password. Nothing is stopped before every master has the restored data on its \
-         disk.{}",
+        "restore {restore_id} has started. Within {} s, run this command on every other control-plane node:\n\n  \
+         lifeboat restore join --location FILE{key_file}{without_data} --code {}\n\nKeep the join code secret: until \
+         the restore has finished, it is as powerful as a root password. Nothing is stopped until every node has the \
+         restored data on its disk.{}",
         arguments.stage_seconds,
         *shown,
         what_agents_do(arguments, keys)
@@ -274,10 +273,10 @@ async fn begin(
 /// They join by themselves what the installation's key has signed, but have no private key and give up no data.
 fn what_agents_do(arguments: &RestoreStartArguments, keys: &HostRestoreKeys) -> &'static str {
     if arguments.unlock.path().is_some() {
-        " The backup is encrypted, so run the command also on masters that have an agent."
+        " The backup is encrypted, so you must also run the command on nodes that have an agent."
     } else if keys.installation.signer.is_some() && !arguments.without_data {
-        " An agent that may restore and knows this location joins by itself within a minute; the command does no harm \
-         there."
+        " A node whose agent has restores enabled and knows this location joins automatically within a minute; it is \
+         safe to run the command there too."
     } else {
         ""
     }
@@ -323,7 +322,7 @@ async fn find_answering(lost: &[PlannedMember]) -> Vec<Finding> {
     let answering = futures::future::join_all(asked).await.into_iter().filter(|(_, is_listening)| *is_listening);
     let words = answering.map(|(PlannedMember { name, peer_url, .. }, _)| {
         format!(
-            "{name} is named as lost, but its etcd answers at {peer_url}: omit --lost {name}, or power that master \
+            "{name} is specified as lost, but its etcd answers at {peer_url}: omit --lost {name}, or power that node \
              off and wipe it"
         )
     });
@@ -360,7 +359,7 @@ async fn find_safety_refusal(
 fn refuse_beside_another(site: &RestoreHost) -> Result<(), HostRestoreError> {
     let Some(id) = find_open(&site.lifeboat())? else { return Ok(()) };
     Err(HostRestoreError::Refused(format!(
-        "restore {id} is under way on this master: see `lifeboat restore status`; if its executor does not run, \
-         `lifeboat restore join --location FILE` starts it again"
+        "restore {id} is in progress on this node: see `lifeboat restore list`. If its executor is not running, \
+         restart it with `lifeboat restore join --location FILE`"
     )))
 }

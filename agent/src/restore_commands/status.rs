@@ -36,7 +36,7 @@ pub async fn run(arguments: RestoreStatusArguments, out: &mut (dyn Write + Send)
     // What cannot be read of other changes must not hide how these stand.
     let from_file = FileRestoreResult::last(&site.place);
     if let Some(FileRestoreResult { start_time, message, .. }) = &from_file {
-        let _ = writeln!(words, "last restore from a file, begun {start_time:.0}: {message}");
+        let _ = writeln!(words, "last restore from a file, started {start_time:.0}: {message}");
     }
     for standing in &all {
         let LocalRestoreStatus {
@@ -53,7 +53,7 @@ pub async fn run(arguments: RestoreStatusArguments, out: &mut (dyn Write + Send)
             owes,
             ..
         } = standing;
-        let ordered = time.map(|time| format!(", ordered {time:.0}")).unwrap_or_default();
+        let ordered = time.map(|time| format!(", started {time:.0}")).unwrap_or_default();
         let _ = writeln!(words, "restore {restore_id}{ordered}: {phase}");
         if let Some(backup) = backup_id {
             let _ = writeln!(words, "  backup:  {backup}");
@@ -65,28 +65,28 @@ pub async fn run(arguments: RestoreStatusArguments, out: &mut (dyn Write + Send)
         if let Some(ExecutorProgress { doing, trouble, time }) = progress.as_ref().filter(|_| outcome.is_none()) {
             let _ = writeln!(words, "  now:     {doing} (since {time:.0})");
             if let Some(trouble) = trouble {
-                let _ = writeln!(words, "  trouble: {trouble}");
+                let _ = writeln!(words, "  problem: {trouble}");
             }
         }
         if let Some(why) = why {
-            let _ = writeln!(words, "  why:     {why}");
+            let _ = writeln!(words, "  reason:  {why}");
         }
         if let Some(after_start) = after_start {
             let _ = writeln!(words, "  etcd:    {after_start}");
         }
         match (outcome.is_none(), owes, is_running) {
             (true, _, false) => words.push_str(
-                "  NO EXECUTOR RUNS: start it with `lifeboat restore join --location FILE`; add --identity KEYFILE if \
-                 the backup is encrypted\n",
+                "  THE EXECUTOR IS NOT RUNNING: start it with `lifeboat restore join --location FILE`; add --identity \
+                 KEYFILE if the backup is encrypted\n",
             ),
             (false, true, false) => words.push_str(
-                "  NO EXECUTOR RUNS to tell the other masters that the restore ended here: start it again with \
-                 `lifeboat restore join --location FILE`\n",
+                "  THE EXECUTOR IS NOT RUNNING, so it cannot report this node's result to the other nodes: start it \
+                 again with `lifeboat restore join --location FILE`\n",
             ),
             (false, true, true) => {
                 words.push_str(
-                    "  the other masters do not know this outcome yet: it is still to be written to the location. If \
-                     this line stays for minutes, see whether the location can be reached\n",
+                    "  the other nodes do not know this result yet, because it has not been written to the location. \
+                     If this takes more than a few minutes, check that the location is reachable\n",
                 );
             }
             (true, _, true) | (false, false, _) => {}
@@ -97,7 +97,7 @@ pub async fn run(arguments: RestoreStatusArguments, out: &mut (dyn Write + Send)
         let _ = writeln!(words, "kept: {} (`lifeboat restore cleanup --restore {name}` removes it)", path.display());
     }
     if all.is_empty() && kept.is_empty() && from_file.is_none() {
-        words.push_str("this master has taken part in no restore\n");
+        words.push_str("this node has not taken part in any restore\n");
     }
     Ok(print_report(out, output, &words, &all)?)
 }

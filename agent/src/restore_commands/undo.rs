@@ -60,7 +60,7 @@ fn find_restore(host: &RestoreHost, wanted: Option<&str>) -> Result<RestoreId, H
     let Some(restore) = found else {
         let which = wanted.map_or_else(|| "no completed restore".to_owned(), |id| format!("no restore {id}"));
         return Err(HostRestoreError::Refused(format!(
-            "this node has {which}. `lifeboat restore status` lists the IDs of its restores"
+            "this node has {which}. `lifeboat restore list` shows the IDs of its restores"
         )));
     };
     let id = restore.restore_id;
@@ -81,7 +81,7 @@ fn find_safety_backup(host: &RestoreHost, id: &RestoreId) -> Result<SafetyRecord
     SafetyRecord::read(directory.root()).ok_or_else(|| match directory.read_order_alone() {
         Ok(order) if order.author != host.name && order.safety != OrderedSafety::Skipped => format!(
             "only node {0} knows the safety backup of restore {id}. Run `lifeboat restore undo {id} --location FILE` \
-             on {0}, or pass the safety backup from `lifeboat backup list` to `lifeboat restore start`",
+             on {0}, or pass the safety backup from `lifeboat backup list` to `lifeboat restore plan`",
             order.author
         ),
         Ok(_) | Err(_) => format!(

@@ -107,7 +107,7 @@ impl ArchiveTaskRunner {
                 None
             }
             Err(error) => {
-                tracing::warn!(backup = backup.name_any(), ?errand, %error, "the task on the archive failed");
+                tracing::warn!(backup = backup.name_any(), ?errand, %error, "the task failed");
                 Some(BackupResult::of_error(error.to_task_error()))
             }
         }
@@ -202,7 +202,12 @@ impl ArchiveTaskRunner {
         match delete_archive(&place, &deletion).await {
             Ok(()) => {
                 let reasons = deletion.reasons.join(", ");
-                tracing::info!(backup = backup.name_any(), by = deletion.by, reasons, "the archive was deleted");
+                tracing::info!(
+                    backup = backup.name_any(),
+                    by = deletion.by,
+                    reasons,
+                    "the backup was deleted from its location"
+                );
                 Ok(BackupResult::of_deletion(DeletionFacts { time: now() }))
             }
             // The bucket knows of a pin that the API server does not: that is the answer.
@@ -223,7 +228,7 @@ impl ArchiveTaskRunner {
         cancel: &CancellationToken,
     ) -> Result<(), ArchiveTaskError> {
         let alone = |why: &str| ArchiveTaskError::Alone { name: name.to_owned(), why: why.to_owned() };
-        let found = self.opener.fetch_backup(name).await?.ok_or_else(|| alone("there is no such EtcdBackup"))?;
+        let found = self.opener.fetch_backup(name).await?.ok_or_else(|| alone("its EtcdBackup does not exist"))?;
         if !is_remaining(&found) {
             return Err(alone("its EtcdBackup is not healthy, or is being deleted too"));
         }

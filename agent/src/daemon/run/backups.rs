@@ -98,11 +98,13 @@ impl BackupWorker {
                     BackupResult::of_archive(facts)
                 }
                 Err(error) if error.is_interruption() => {
-                    tracing::info!(backup = %order.backup_id, attempt = order.attempt, "the attempt was interrupted");
+                    tracing::info!(backup = %order.backup_id, attempt = order.attempt,
+                        "the backup attempt was interrupted");
                     return None;
                 }
                 Err(error) => {
-                    tracing::warn!(backup = %order.backup_id, attempt = order.attempt, %error, "the attempt failed");
+                    tracing::warn!(backup = %order.backup_id, attempt = order.attempt, %error,
+                        "the backup attempt failed");
                     BackupResult::of_error(error.to_task_error())
                 }
             },
@@ -153,7 +155,7 @@ fn backup_order(backup: &EtcdBackup, order: &AssignedWork, highest: Option<i64>)
         | Task::Order
         | Task::Rehearse
         | Task::Recover) => {
-            let words = format!("this agent cannot carry out the task {task:?}: upgrade it");
+            let words = format!("this agent does not support the task {task:?}: upgrade the agent");
             return Err(TaskError::new(Reason::NotSupported, words));
         }
     }

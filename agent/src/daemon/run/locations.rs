@@ -82,7 +82,7 @@ impl LocationWorker {
             | Task::Order
             | Task::Rehearse
             | Task::Recover) => {
-                let words = format!("this agent cannot carry out the task {task:?}: upgrade it");
+                let words = format!("this agent does not support the task {task:?}: upgrade the agent");
                 let error = Some(TaskError::new(Reason::NotSupported, words));
                 Some(LocationResult {
                     observed_generation: generation,
@@ -108,7 +108,7 @@ impl AssignmentWorker<EtcdBackupLocation> for LocationWorker {
     async fn carry(self: Arc<Self>, location: EtcdBackupLocation, order: AssignedWork, cancel: CancellationToken) {
         let progress = Arc::new(TaskProgress::default());
         progress.enter(TaskStage::Preparing);
-        tracing::debug!(location = location.name_any(), task = ?order.assignment.task, "asked");
+        tracing::debug!(location = location.name_any(), task = ?order.assignment.task, "received a task");
         let work = async {
             let result = self.work(&location, &order, &cancel).await?;
             let report = report_settings(&self.cataloger, &self.restores, &location, result, &cancel);

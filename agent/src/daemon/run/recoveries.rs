@@ -74,8 +74,8 @@ impl RecoveryWorker {
         let request = TokenRequest { spec, ..TokenRequest::default() };
         let issued = accounts.create_token_request(name, &PostParams::default(), &request).await.map_err(|error| {
             let words = format!(
-                "no token for ServiceAccount {name}: it must exist in namespace {namespace}, and be listed in the \
-                 chart's recovery.serviceAccounts ({})",
+                "cannot get a token for ServiceAccount {name}: it must exist in namespace {namespace}, and be listed \
+                 in the chart's recovery.serviceAccounts ({})",
                 describe_api_error(&error)
             );
             TaskError::new(Reason::CredentialsMissing, words)
@@ -111,9 +111,9 @@ impl AssignmentWorker<EtcdRecovery> for RecoveryWorker {
         let work = cancel.run_until_cancelled(async {
             let working = Box::pin(self.work(&recovery, order.assignment.task));
             let done = timeout(Duration::from_secs(TASK_SECONDS.into()), working).await;
-            let late = |_elapsed| Err(TaskError::new(Reason::DeadlineExceeded, "it was not done within an hour"));
+            let late = |_elapsed| Err(TaskError::new(Reason::DeadlineExceeded, "the task timed out after one hour"));
             done.unwrap_or_else(late).unwrap_or_else(|error| {
-                tracing::warn!(recovery = order.name, error = error.message, "not done");
+                tracing::warn!(recovery = order.name, error = error.message, "the recovery task failed");
                 RecoveryResult { error: Some(error), ..RecoveryResult::default() }
             })
         });

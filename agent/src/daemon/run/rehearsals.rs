@@ -68,9 +68,10 @@ impl RehearsalWorker {
                 return Some(RehearsalResult { summary, error: None });
             }
             Ok(Err(words)) => (Reason::RehearsalFailed, words),
-            Err(_elapsed) => {
-                (Reason::DeadlineExceeded, format!("not done within {seconds} s: raise spec.rehearsal.timeoutSeconds"))
-            }
+            Err(_elapsed) => (
+                Reason::DeadlineExceeded,
+                format!("timed out after {seconds} s: increase spec.rehearsal.timeoutSeconds"),
+            ),
         };
         tracing::warn!(backup = name, error = words, "the rehearsal failed");
         Some(RehearsalResult { summary: String::new(), error: Some(TaskError::new(reason, named(words))) })
@@ -97,14 +98,16 @@ impl RehearsalWorker {
             prove_opened(connect_opened(kubeconfig).await?, snapshot.revision, snapshot.object_counts.as_ref()).await
         };
         let summary = backups.read_opened(start, prove).await?;
-        let caveat = ". This was the snapshot before it was encrypted: neither the archive nor your key was tried";
+        let caveat = ". The rehearsal used the snapshot from before encryption, so it tested neither the stored \
+                      archive nor your private key";
         Ok(if is_encrypted { summary + caveat } else { summary })
     }
 }
 
 fn check_kept(snapshot: &Path) -> Result<(), String> {
-    let words = "the archive is encrypted, and its snapshot was not kept: the disk was full or slow, the backup \
-                 needed a second try, or the agent restarted. The agent's log says which";
+    let words = "the backup is encrypted, and its unencrypted snapshot was not kept for the rehearsal. Either the disk \
+                 was full or slow, the backup needed a second attempt, or the agent restarted. See the agent's log for \
+                 the cause";
     if snapshot.exists() { Ok(()) } else { Err(words.to_owned()) }
 }
 

@@ -96,8 +96,7 @@ impl RestoreWorker {
             (task, None) => Err(RestoreTaskError::Because(
                 Reason::PlanRefused,
                 format!(
-                    "the EtcdRestore names no backup for task {task:?}: it asks for something that this agent does \
-                     not support"
+                    "the EtcdRestore specifies no backup for task {task:?}: this agent does not support the request"
                 ),
             )),
             (task, Some(_)) => Err(unknown(task)),
@@ -109,16 +108,16 @@ impl RestoreWorker {
 /// one member.
 fn by_hand(restore: &EtcdRestore) -> &'static str {
     if restore.spec.member.is_some() {
-        "run `lifeboat etcd reinitialize` on this member's master, which re-initialises only that member"
+        "run `lifeboat member repair` on this member's node, which repairs only that member"
     } else {
-        "use `lifeboat restore` on the masters"
+        "run `lifeboat restore` on the control-plane nodes"
     }
 }
 
 fn unknown(task: Task) -> RestoreTaskError {
     RestoreTaskError::Because(
         Reason::NotSupported,
-        format!("this agent cannot carry out the task {task:?}: upgrade it"),
+        format!("this agent does not support the task {task:?}: upgrade the agent"),
     )
 }
 

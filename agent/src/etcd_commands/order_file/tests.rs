@@ -111,10 +111,7 @@ async fn masters_that_a_file_does_not_name_are_named_before_any_order_is_minted(
         "{code}: {words}"
     );
     let (code, words) = first.restore(&file, &[&all[..], &["--replace-order"]].concat()).await;
-    assert!(
-        code == 0 && words.contains("Every master needs the new one before etcd starts anywhere"),
-        "{code}: {words}"
-    );
+    assert!(code == 0 && words.contains("needs the new request before you start etcd on any node"), "{code}: {words}");
     let kept = std::fs::read_dir(file.parent().unwrap()).unwrap().flatten().map(|entry| entry.path());
     let kept: Vec<PathBuf> = kept.filter(|path| path.to_string_lossy().contains(".order.old-")).collect();
     assert_eq!(kept.iter().map(|path| std::fs::read(path).unwrap()).collect::<Vec<_>>(), [wrong]);
@@ -177,13 +174,13 @@ async fn an_order_that_nobody_followed_is_not_in_the_way_of_the_next() {
     std::fs::create_dir_all(master.data().join("member")).unwrap();
     let other = StoppedMaster::new("master-1", "registry.k8s.io/etcd:3.6.6-0");
     let (code, words) = master.restore(&file, &[&master.flag(), &other.flag()]).await;
-    assert!(code == 0 && words.contains("takes the place of an older one"), "{code}: {words}");
+    assert!(code == 0 && words.contains("replaces an older one"), "{code}: {words}");
     assert!(std::fs::read_to_string(&order).unwrap().contains("master-1"));
     std::fs::write(&order, "{}").unwrap();
     std::fs::remove_dir_all(master.data()).unwrap();
     std::fs::create_dir_all(master.data().join("member")).unwrap();
     let (code, words) = master.restore(&file, &[&master.flag()]).await;
-    assert!(code == 4 && words.contains("--replace-order makes a new one"), "{code}: {words}");
+    assert!(code == 4 && words.contains("--replace-order creates a new restore request"), "{code}: {words}");
 }
 
 #[tokio::test]

@@ -25,7 +25,7 @@ pub async fn publish_order(
 ) -> Result<StartedRestore, HostRestoreError> {
     loop {
         let planned = PlannedRequest::of(&restore)
-            .ok_or_else(|| HostRestoreError::Failed("the plan names no backup".to_owned()))?;
+            .ok_or_else(|| HostRestoreError::Failed("the plan specifies no backup".to_owned()))?;
         let order = compose_order(&planned, input).map_err(|refusal| HostRestoreError::Refused(refusal.to_string()))?;
         let attempt = restore.spec.attempt;
         match keys.publish(store, order).await {
@@ -46,5 +46,5 @@ pub fn next_free_attempt(site: &RestoreHost, sha256: &str) -> Result<i32, HostRe
         here.iter().all(|(known, _)| *known != id)
     };
     let free = (1..MOST_ATTEMPTS).find(is_free);
-    free.ok_or_else(|| HostRestoreError::Refused("this master has used up all restore IDs for this backup".to_owned()))
+    free.ok_or_else(|| HostRestoreError::Refused("this node has used up all restore IDs for this backup".to_owned()))
 }

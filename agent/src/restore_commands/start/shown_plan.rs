@@ -14,29 +14,29 @@ use crate::etcd_commands::{OutputFormat, print_report};
 
 const WIDTH: usize = 120;
 
-/// The plan for programs.
+/// The plan of a restore.
 #[derive(Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ShownPlan<'a> {
-    /// What `--approve` wants to hear.
+    /// The code that approves this plan.
     approval_code: &'a str,
-    /// Identity of the backup.
+    /// ID of the backup.
     backup_id: String,
-    /// Its newest revision.
+    /// Newest revision in the backup.
     revision: i64,
-    /// How old it is.
+    /// Age of the backup, in seconds.
     age_seconds: i64,
-    /// Revisions made since; nothing where etcd does not tell.
+    /// Number of revisions since the backup, which the restore discards. Null if etcd does not report its revision.
     lost_revisions: Option<i64>,
-    /// Members that take part.
+    /// Members that take part in the restore.
     members: Vec<String>,
     /// Members that are lost.
     lost: Vec<String>,
     /// First revision of the restored cluster.
     bump_to: i64,
-    /// What must be mended first, in words.
+    /// Human-readable problems that you must fix before the restore can start.
     blockers: &'a [String],
-    /// What is to be known before it is approved, in words.
+    /// Human-readable warnings to review before you approve the plan.
     warnings: &'a [String],
     /// Lifeboat's own settings that the restore reverts.
     reverted_settings: &'a [RevertedSetting],
@@ -46,6 +46,7 @@ pub struct ShownPlan<'a> {
 pub fn show_plan(
     plan: &RestorePlan,
     code: &str,
+    is_undo: bool,
     output: OutputFormat,
     out: &mut (dyn Write + Send),
 ) -> Result<(), HostRestoreError> {
@@ -66,11 +67,16 @@ pub fn show_plan(
         reverted_settings: &plan.reverted_settings,
     };
     let mut screen = ScreenText::new(WIDTH);
-    write_plan(&mut screen, "A restore of all masters", plan, now);
-    let next = if plan.blockers.is_empty() {
+    write_plan(&mut screen, "Restore of all control-plane nodes", plan, now);
+    let next = if !plan.blockers.is_empty() {
+        "\nNothing was changed. The restore cannot start until you fix the problems above.\n".to_owned()
+    } else if is_undo {
         format!("\nNothing was changed. To start the restore, repeat this command with: --approve {code}\n")
     } else {
-        "\nNothing was changed. The restore cannot start before the problems above are solved.\n".to_owned()
+        format!(
+            "\nNothing was changed. To start the restore, run `lifeboat restore approve` with the same arguments and: \
+             --code {code}\n"
+        )
     };
     print_report(out, output, &(screen.into_text() + &next), &shown)?;
     refuse_blocked(plan)
@@ -83,8 +89,8 @@ fn refuse_blocked(plan: &RestorePlan) -> Result<(), HostRestoreError> {
 pub fn check_approval(plan: &RestorePlan, code: &str, read: &str) -> Result<(), HostRestoreError> {
     if code != read.trim() {
         return Err(HostRestoreError::Refused(format!(
-            "{} is not the code of this plan: the plan has changed, or other flags were given. Run the command \
-             without --approve to see the current plan",
+            "{} is not the approval code of this plan: the plan has changed, or you passed different flags. Show the \
+             plan again to review it and get the current code",
             read.trim()
         )));
     }

@@ -28,13 +28,14 @@ pub async fn check_restorable(
         Ok(there) if i64::try_from(there.size) == Ok(archive.size_bytes) => {}
         Ok(_) => {
             return Err(HostRestoreError::Refused(format!(
-                "the archive of {id} does not have the size that was recorded: choose an older backup from `lifeboat \
+                "the archive of backup {id} does not have the recorded size: choose an older backup from `lifeboat \
                  backup list`"
             )));
         }
         Err(StoreError::NotFound { .. }) => {
             return Err(HostRestoreError::Refused(format!(
-                "the data of {id} is gone from the location: choose an older backup from `lifeboat backup list`"
+                "the archive of backup {id} is missing from the location: choose an older backup from `lifeboat backup \
+                 list`"
             )));
         }
         Err(error) => return Err(ArchiveError::from(error).into()),
@@ -46,7 +47,7 @@ pub async fn check_restorable(
         return Ok(());
     }
     let recipients = shorten_recipients(&archive.recipients).join(", ");
-    Err(HostRestoreError::Refused(format!("--identity cannot decrypt {id}, which is encrypted to {recipients}")))
+    Err(HostRestoreError::Refused(format!("--identity cannot decrypt backup {id}, which is encrypted to {recipients}")))
 }
 
 /// Downloads the snapshot and inspects it, or returns the warning that this was not possible.
