@@ -47,83 +47,84 @@ use crate::location::LocationError;
 use crate::manifest::{FoundManifest, ManifestError};
 use crate::partial_file::PartialFileError;
 
-/// Archives in a location, without any API server.
+/// Manage the backups in a location, without the Kubernetes API.
 #[derive(Debug, clap::Subcommand)]
 pub enum ArchiveCommand {
-    /// List the archives of a cluster, newest first.
+    /// List the backups of a cluster, newest first.
     List {
-        /// Where.
+        /// The location.
         #[command(flatten)]
         place: ArchiveLocationArguments,
-        /// Form of the output.
+        /// Output format.
         #[arg(short, long, value_enum, default_value_t)]
         output: ArchiveOutputFormat,
     },
-    /// Show the manifest of an archive: its source, size, revision and verification.
+    /// Show the details of a backup: its source, size, revision and verification.
     Describe {
-        /// Which archive.
+        /// The backup.
         #[command(flatten)]
         which: ArchiveSelector,
-        /// Form of the output.
+        /// Output format.
         #[arg(short, long, value_enum, default_value_t = ArchiveOutputFormat::Yaml)]
         output: ArchiveOutputFormat,
     },
-    /// Download an archive and verify it: stored bytes, database structure, content.
+    /// Read a backup and verify its checksums, database structure and content.
     Verify {
-        /// Which archive.
+        /// The backup.
         #[command(flatten)]
         which: ArchiveSelector,
-        /// What opens it.
+        /// The key that decrypts the backup.
         #[command(flatten)]
         unlock: IdentityArguments,
-        /// Form of the output.
+        /// Output format.
         #[arg(short, long, value_enum, default_value_t)]
         output: ArchiveOutputFormat,
     },
-    /// Download and verify an archive, and write its snapshot to a file for `etcdutl snapshot restore`.
+    /// Download and verify a backup, and write its snapshot to a file for `etcdutl snapshot restore`.
     Fetch {
-        /// Which archive.
+        /// The backup.
         #[command(flatten)]
         which: ArchiveSelector,
-        /// What opens it.
+        /// The key that decrypts the backup.
         #[command(flatten)]
         unlock: IdentityArguments,
-        /// File to write; it must not exist. `{time}` in its name becomes the time of the backup.
+        /// File to write; it must not exist. `{time}` in the name is replaced with the time of the backup.
         #[arg(long)]
         file: PathBuf,
-        /// Form of the output.
+        /// Output format.
         #[arg(short, long, value_enum, default_value_t)]
         output: ArchiveOutputFormat,
     },
-    /// Permanently delete an archive. A pinned archive is not deleted.
+    /// Permanently delete a backup. A pinned backup cannot be deleted.
     Delete(DeleteArguments),
-    /// Keep an archive for ever: nothing deletes it until it is unpinned.
+    /// Protect a backup from deletion until you unpin it.
     Pin(PinArguments),
-    /// Remove the pin of an archive, so that retention may delete it again.
+    /// Remove the pin from a backup, so that retention can delete it.
     Unpin(UnpinArguments),
-    /// Show which archives a retention policy would keep or delete, and why; --apply deletes them.
+    /// Show which backups a retention policy would keep or delete, and why. Add --yes to apply the policy.
     Retention(RetentionArguments),
 }
 
-/// Where archives lie.
+/// Where backups are stored.
 #[derive(Debug, clap::Args)]
 pub struct ArchiveLocationArguments {
-    /// Location file: the YAML of an EtcdBackupLocation. The store's keys come from `credentialsFile` beside the bucket
-    /// in it (lines AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…, or the variables of another store), from its
-    /// Secret in the same file, or from the store's usual environment variables. The CA comes from `caBundleFile` or
-    /// its ConfigMap in the same file; a directory from `spec.directory.path`.
+    /// Location file: the YAML of an EtcdBackupLocation. Credentials are read from the file that `credentialsFile`
+    /// specifies next to the bucket (with the lines AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…, or the variables
+    /// of another store), from the location's Secret in the same file, or from the store's usual environment variables.
+    /// The CA is read from `caBundleFile`, or from the location's ConfigMap in the same file. For a directory, set
+    /// `spec.directory.path`.
     #[arg(long, value_name = "FILE", env = "LIFEBOAT_LOCATION")]
     location: PathBuf,
     /// Name of the location, if the file describes several.
     #[arg(long, value_name = "NAME", env = "LIFEBOAT_LOCATION_NAME")]
     name: Option<String>,
-    /// UID of the cluster's kube-system namespace, if the location holds archives of several clusters.
+    /// UID of the cluster's kube-system namespace, if the location contains backups of several clusters.
     #[arg(long, value_name = "UID", env = "LIFEBOAT_CLUSTER")]
     cluster: Option<String>,
-    /// Keys of the store.
+    /// Credentials for the store.
     #[command(flatten)]
     keys: StoreKeyArguments,
-    /// Whose signatures are believed.
+    /// The signing keys to trust.
     #[command(flatten)]
     trust: TrustArguments,
 }
@@ -137,7 +138,7 @@ impl ArchiveLocationArguments {
     /// The flags that select this location, for a command that is printed to be copied.
     pub fn command_line(&self) -> String {
         use lifeboat_master::host::shell_words::{shell_path, shell_word};
-        let more = [("--name", &self.name), ("--cluster", &self.cluster)].into_iter();
+        let more = [("--location-name", &self.name), ("--cluster", &self.cluster)].into_iter();
         let more = more.filter_map(|(flag, value)| Some(format!(" {flag} {}", shell_word(value.as_ref()?))));
         let file = std::path::absolute(&self.location).unwrap_or_else(|_| self.location.clone());
         format!("--location {}{}", shell_path(&file), more.collect::<String>())
@@ -158,21 +159,21 @@ impl ArchiveLocationArguments {
     }
 }
 
-/// One archive.
+/// Selects one backup.
 #[derive(Debug, clap::Args)]
 pub struct ArchiveSelector {
-    /// The backup: its backupId, the name of its EtcdBackup, or `latest`.
+    /// The backup: its ID, the name of its EtcdBackup, or `latest`.
     backup: String,
-    /// Where.
+    /// The location.
     #[command(flatten)]
     place: ArchiveLocationArguments,
 }
 
-/// What opens an archive that is encrypted.
+/// The key that decrypts an encrypted backup.
 #[derive(Debug, clap::Args)]
 pub struct IdentityArguments {
-    /// File with the age identity (private key) of one of the archive's recipients, as age-keygen writes it. Needed
-    /// only for an encrypted archive.
+    /// File with the age identity (private key) of one of the backup's recipients, as written by age-keygen. Required
+    /// only for an encrypted backup.
     #[arg(long, value_name = "FILE", env = "LIFEBOAT_IDENTITY")]
     identity: Option<PathBuf>,
 }
@@ -203,7 +204,7 @@ pub enum ArchiveError {
     Store(#[from] StoreError),
     /// Several clusters share the prefix.
     #[error(
-        "{place} holds archives of several clusters: pass --cluster with one of {clusters}; if these are not cluster \
+        "{place} contains backups of several clusters: pass --cluster with one of {clusters}. If these are not cluster \
          UIDs, the prefix or subPath of the location is wrong"
     )]
     SeveralClusters {
@@ -213,7 +214,7 @@ pub enum ArchiveError {
         clusters: String,
     },
     /// Nothing of that cluster.
-    #[error("{place} holds no archives of cluster {wanted}; it has: {known}")]
+    #[error("{place} contains no backups of cluster {wanted}; clusters in this location: {known}")]
     NoSuchCluster {
         /// The store.
         place: String,
@@ -222,8 +223,8 @@ pub enum ArchiveError {
     },
     /// They lie deeper.
     #[error(
-        "{place} holds no archives itself, but {folder}/ below it does: append that to the location's prefix (bucket \
-         or container) or subPath (directory)"
+        "{place} contains no backups, but its subdirectory {folder}/ does: append that path to the location's prefix \
+         (bucket or container) or subPath (directory)"
     )]
     Below {
         /// The store.
@@ -232,17 +233,17 @@ pub enum ArchiveError {
     },
     /// It is a part of a cluster's own folder.
     #[error(
-        "{place} is inside the archives of one cluster: shorten the location's prefix (bucket or container) or \
-         subPath (directory) so that it ends before the cluster's UID"
+        "{place} points inside the backup directory of one cluster: shorten the location's prefix (bucket or \
+         container) or subPath (directory) so that it ends before the cluster's UID"
     )]
     Within {
         /// The store.
         place: String,
     },
     /// There is nothing.
-    #[error("{0} holds no archive of any cluster: check bucket and prefix, or path and subPath")]
+    #[error("{0} contains no backups of any cluster: check the location's bucket and prefix, or its path and subPath")]
     Empty(String),
-    #[error("{place} holds no archive {wanted}; see `lifeboat backup list`")]
+    #[error("{place} contains no backup {wanted}: run `lifeboat backup list` to see the available backups")]
     NoSuchArchive {
         /// The store.
         place: String,
@@ -253,15 +254,15 @@ pub enum ArchiveError {
     Keys(#[from] HostKeysError),
     /// A manifest was altered: neither it nor its archive is to be believed.
     #[error(
-        "the signature of backup {0} is INVALID: its manifest was altered after it was written. Check who has write \
-         access to the location, and use another backup"
+        "the signature of backup {0} is INVALID: its manifest.json was altered after it was written. Check who has \
+         write access to the location, and use another backup"
     )]
     Altered(BackupId),
     /// A manifest cannot be read.
     #[error(transparent)]
     Manifest(#[from] ManifestError),
     /// What was asked for was found beside others that cannot be read.
-    #[error("that backup is sound, but it may not be the newest, because others could not be read: {0}")]
+    #[error("the backup is intact, but it may not be the newest, because other backups could not be read: {0}")]
     LeftOut(String),
     /// The archive could not be read, or is corrupt.
     #[error(transparent)]
@@ -273,7 +274,7 @@ pub enum ArchiveError {
     #[error("{0}")]
     Refused(String),
     /// Not everything that was to go went.
-    #[error("not everything was deleted:\n{0}")]
+    #[error("some backups were not deleted:\n{0}")]
     NotDeleted(String),
     /// Standard output is gone.
     #[error("cannot write the output: {0}")]

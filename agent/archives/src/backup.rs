@@ -132,7 +132,7 @@ impl BackupRunner {
         let keys = bounds.within(self.keyring.current()).await?;
         let shelf = BackupPublisher::new(&location, &self.cluster_uid, &order.backup_id, &keys, cancel);
         if let Some(manifest) = bounds.within(shelf.adopt()).await?? {
-            tracing::info!(backup = %order.backup_id, "the archive is there already");
+            tracing::info!(backup = %order.backup_id, "the backup already exists in the location");
             return Ok(archive_facts(&manifest, &shelf.manifest_uri()?));
         }
         bounds.within(self.check_ownership(&location, cancel)).await??;
@@ -160,7 +160,8 @@ impl BackupRunner {
             Err(BackupError::UnsoundFile(error)) => {
                 tracing::warn!(
                     %error,
-                    "the data read from etcd's database file is not sound; streaming the snapshot from etcd instead"
+                    "the data read from etcd's database file failed verification; streaming the snapshot from etcd \
+                     instead"
                 );
                 self.write(order, shelf, recipients, progress, bounds, SnapshotOrigin::Stream).await?
             }
@@ -351,7 +352,7 @@ impl BackupRunner {
             if let Err(error) = comparison.keep() {
                 tracing::warn!(
                     %error,
-                    "the result of comparing the members could not be saved, and is lost if this agent restarts"
+                    "the result of comparing the members could not be saved, and will be lost if this agent restarts"
                 );
             }
         });
@@ -379,14 +380,14 @@ impl BackupRunner {
     /// This node's member, as its files and the member itself describe it.
     async fn find_source(&self) -> Result<BackupSourceConnection, BackupError> {
         let options = self.host.clone();
-        let view = on_thread("reading this master's files", move || read_host(&options)).await?;
+        let view = on_thread("reading this node's files", move || read_host(&options)).await?;
         let HostView { discovery, endpoint, not_after: _ } = view;
         let Some(endpoint) = endpoint else { return Err(BackupError::NoMember(discovery.problems.join("; "))) };
         let client = MemberClient::connect(&endpoint).await?;
         let status = fetch_member(&client).await?;
         if status.is_learner {
-            let words =
-                "this master's member is a learner, which cannot list the members: wait until it is a voting member";
+            let words = "the etcd member on this node is a learner, and a learner cannot list the members: wait until \
+                it is a voting member";
             return Err(BackupError::NoMember(words.to_owned()));
         }
         if let Some(words) = disused_etcd_message(&client, &discovery).await {
@@ -394,12 +395,12 @@ impl BackupRunner {
         }
         let registry = discovery.registry();
         let (host, name, told) = (self.host.clone(), discovery.name.clone(), status.clone());
-        let (fingerprints, database) = on_thread("taking fingerprints", move || {
+        let (fingerprints, database) = on_thread("computing configuration fingerprints", move || {
             (read_fingerprints(&host.root, &discovery.api_server), find_database(&host, &discovery, &told))
         })
         .await?;
         for words in &fingerprints.unreadable {
-            tracing::warn!(words, "the manifest will lack a fingerprint");
+            tracing::warn!(words, "a configuration fingerprint will be missing from manifest.json");
         }
         Ok(BackupSourceConnection { endpoint, client, database, status, name, registry, fingerprints })
     }

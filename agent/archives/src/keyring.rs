@@ -65,11 +65,11 @@ impl Keyring {
     fn read(state_dir: &Path, keys_of: impl FnOnce(FoundKeys) -> HostKeys) -> Self {
         let directory = KeyDirectory::below(state_dir);
         let found = directory.read().unwrap_or_else(|error| {
-            tracing::warn!(%error, "this master's signing keys could not be read");
+            tracing::warn!(%error, "this node's signing keys could not be read");
             FoundKeys::default()
         });
         for words in &found.remarks {
-            tracing::warn!(words, "a key on this master cannot be used");
+            tracing::warn!(words, "a signing key on this node cannot be used");
         }
         Self { secrets: None, directory, keys: Mutex::new(keys_of(found)), wants_control_plane_files: Mutex::default() }
     }
@@ -130,7 +130,7 @@ impl Keyring {
             }
             Ok(Ok(None)) => SigningKeyLookup::Missing,
             Ok(Err(error)) => SigningKeyLookup::Unusable(describe_api_error(&error)),
-            Err(_elapsed) => SigningKeyLookup::Unusable(format!("no answer within {} s", ASK_DEADLINE.as_secs())),
+            Err(_elapsed) => SigningKeyLookup::Unusable(format!("no response within {} s", ASK_DEADLINE.as_secs())),
         }
     }
 
@@ -143,12 +143,12 @@ impl Keyring {
         }
         let (directory, kept) = (self.directory.clone(), key.clone());
         match tokio::task::spawn_blocking(move || directory.keep(&kept)).await {
-            Ok(Ok(())) => tracing::info!(key = %id, "manifests are signed with this installation's key"),
+            Ok(Ok(())) => tracing::info!(key = %id, "backups are signed with this installation's key"),
             Ok(Err(error)) => {
-                tracing::warn!(key = %id, %error, "the signing key is in use, but could not be saved on this master")
+                tracing::warn!(key = %id, %error, "the signing key is in use, but could not be saved on this node")
             }
             Err(error) => {
-                tracing::warn!(key = %id, %error, "the signing key is in use, but could not be saved on this master")
+                tracing::warn!(key = %id, %error, "the signing key is in use, but could not be saved on this node")
             }
         }
         let mut keys = self.lock();
@@ -165,13 +165,13 @@ impl Keyring {
 fn key_of(secret: &Secret) -> SigningKeyLookup {
     let Some(bytes) = secret.data.as_ref().and_then(|data| data.get(SIGNING_KEY)) else {
         return SigningKeyLookup::Unusable(format!(
-            "it has no key {SIGNING_KEY}: delete it, and the operator makes a new one"
+            "it has no key {SIGNING_KEY}: delete the Secret, and the operator will create a new one"
         ));
     };
     match SigningKey::from_pem(&String::from_utf8_lossy(&bytes.0)) {
         Ok(key) => SigningKeyLookup::Key(key),
         Err(error) => SigningKeyLookup::Unusable(format!(
-            "{SIGNING_KEY} is {error}: delete the Secret, and the operator makes a new one"
+            "{SIGNING_KEY} is {error}: delete the Secret, and the operator will create a new one"
         )),
     }
 }

@@ -47,8 +47,8 @@ pub enum LocationError {
     CredentialsMissing(String),
     /// The chart gives this agent no mount of that name.
     #[error(
-        "no directory is mounted under the name {name:?} (known: {known}): add it to agent.directories in the chart's \
-         values, or correct spec.directory.mount"
+        "no directory is mounted under the name {name:?} (available mounts: {known}): add it to agent.directories in \
+         the chart's values, or correct spec.directory.mount"
     )]
     NoSuchMount {
         name: String,
@@ -57,9 +57,9 @@ pub enum LocationError {
     },
     /// The file system is not mounted here (yet), or it is another.
     #[error(
-        "{me} does not see the directory that {other} saw in this location: is its file system mounted there? \
-         Nothing was read or written. If the directory was emptied on purpose, delete the EtcdBackupLocation and \
-         create it again"
+        "{me} does not see the directory that {other} saw in this location: check that the file system is mounted on \
+         {me}. Nothing was read or written. If the directory was emptied intentionally, delete the EtcdBackupLocation \
+         and create it again"
     )]
     AnotherDirectory {
         /// This master.
@@ -69,7 +69,8 @@ pub enum LocationError {
     },
     /// The location is described in a way this version does not understand.
     #[error(
-        "none of s3, azure, gcs and directory is set: this agent is older than the EtcdBackupLocation CRD, upgrade it"
+        "none of s3, azure, gcs and directory is set: this agent is older than the EtcdBackupLocation CRD; upgrade the \
+         agent"
     )]
     NotUnderstood,
     /// The API server did not give what was asked.
@@ -312,7 +313,7 @@ async fn bounded<T>(what: String, question: impl Future<Output = kube::Result<T>
     let words = match tokio::time::timeout(API_DEADLINE, question).await {
         Ok(Ok(answer)) => return Ok(answer),
         Ok(Err(error)) => describe_api_error(&error),
-        Err(_elapsed) => format!("no answer within {} s", API_DEADLINE.as_secs()),
+        Err(_elapsed) => format!("no response within {} s", API_DEADLINE.as_secs()),
     };
     Err(LocationError::Api { what, words })
 }

@@ -34,7 +34,7 @@ pub enum ManifestError {
     #[error(transparent)]
     Store(#[from] StoreError),
     /// It cannot be read.
-    #[error("the manifest of {backup} in the store: {source}")]
+    #[error("the manifest.json of backup {backup} cannot be used: {source}")]
     Document {
         backup: BackupId,
         /// What is wrong.
@@ -42,8 +42,8 @@ pub enum ManifestError {
     },
     /// Somebody put another backup's manifest there.
     #[error(
-        "the manifest of backup {expected} in the store says that it belongs to backup {found}: check who has write \
-         access to the location"
+        "the manifest.json that is stored for backup {expected} belongs to backup {found}: check who has write access \
+         to the location"
     )]
     Foreign {
         /// Whose place it is.
@@ -53,8 +53,8 @@ pub enum ManifestError {
     },
     /// Somebody put another cluster's manifest there.
     #[error(
-        "the manifest of backup {backup} in the store belongs to cluster {found}, not to this one: check who has \
-         write access to the location"
+        "the manifest.json of backup {backup} belongs to cluster {found}, not to this cluster: check who has write \
+         access to the location"
     )]
     OtherCluster {
         /// Whose place it is.
@@ -64,8 +64,8 @@ pub enum ManifestError {
     },
     /// It is not what was signed.
     #[error(
-        "the signature of {uri} does not match: the manifest was altered after it was written. Check who has write \
-         access to the location, and do not rely on this backup"
+        "the signature of {uri} does not match: the file was altered after it was written. Check who has write access \
+         to the location, and do not rely on this backup"
     )]
     Altered { uri: String },
 }
@@ -98,7 +98,7 @@ impl ClusterManifests<'_> {
         let Self { store, cluster, known, patience, cancel } = self;
         let key = ObjectKey::parse(layout::manifest(cluster, backup)).map_err(StoreError::from)?;
         let question = || store.get_small(&key, LARGEST_MANIFEST);
-        let bytes = retry("reading a manifest", RetryPolicy::until(*patience), cancel, question).await?;
+        let bytes = retry("reading manifest.json", RetryPolicy::until(*patience), cancel, question).await?;
         read_manifest(&bytes, backup, known)
     }
 

@@ -23,7 +23,7 @@ pub enum PartialFileError {
     #[error("{}", exists_words(.0))]
     Exists(PathBuf),
     /// Somebody else is writing it.
-    #[error("{path} is being written by another lifeboat process: wait for it", path = .0.display())]
+    #[error("{path} is being written by another lifeboat process: wait for it to finish", path = .0.display())]
     Busy(PathBuf),
     /// It cannot be written.
     #[error("{path} cannot be written: {source}", path = .path.display())]
@@ -37,8 +37,8 @@ pub enum PartialFileError {
     Place(#[from] FileWriteError),
     /// It is whole, and only its name could not be given to it.
     #[error(
-        "the snapshot is complete, but could not be renamed to {target} ({why}): it is in {path}. Rename it by hand, \
-         or the next run removes it",
+        "the snapshot is complete, but could not be renamed to {target} ({why}): it is in {path}. Rename it manually, \
+         or the next run will remove it",
         target = .target.display(),
         path = .path.display()
     )]
@@ -51,7 +51,7 @@ pub enum PartialFileError {
         why: String,
     },
     /// There is not enough room.
-    #[error("the file system of {path} has {available} bytes free and the snapshot needs {needed}",
+    #[error("the file system of {path} has {available} bytes free, but the snapshot needs {needed} bytes",
         path = .path.display())]
     NoSpace {
         path: PathBuf,
@@ -65,8 +65,8 @@ pub enum PartialFileError {
 fn exists_words(path: &Path) -> String {
     let shown = path.display();
     match path.is_dir() {
-        true => format!("{shown} is a directory: name a file in it"),
-        false => format!("{shown} exists already and is not overwritten"),
+        true => format!("{shown} is a directory: specify the path of a file"),
+        false => format!("{shown} already exists and will not be overwritten"),
     }
 }
 
@@ -193,7 +193,7 @@ impl PartialFile {
         if is_at(&self.file, &self.path).map_err(|source| self.failed(source))? {
             return Ok(());
         }
-        Err(self.failed(io::Error::other("somebody put another file in its place")))
+        Err(self.failed(io::Error::other("another process replaced the file")))
     }
 
     fn failed(&self, source: std::io::Error) -> PartialFileError {

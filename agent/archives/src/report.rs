@@ -119,7 +119,7 @@ async fn bounded<K>(call: impl Future<Output = kube::Result<K>>) -> Result<Repor
     match tokio::time::timeout(WRITE_DEADLINE, call).await {
         Ok(Ok(_)) => Ok(ReportOutcome::Landed),
         Ok(Err(error)) => outcome(&error),
-        Err(_elapsed) => Err(ReportError(format!("no answer within {} s", WRITE_DEADLINE.as_secs()))),
+        Err(_elapsed) => Err(ReportError(format!("no response within {} s", WRITE_DEADLINE.as_secs()))),
     }
 }
 

@@ -26,10 +26,10 @@ pub enum SaveError {
     #[error(transparent)]
     Etcd(#[from] EtcdError),
     /// What came is no sound snapshot.
-    #[error("what etcd sent is not a sound snapshot, so it was not kept: {0}")]
+    #[error("the snapshot that etcd sent failed verification, so it was not saved: {0}")]
     Unsound(#[from] SnapshotError),
     /// It was asked to stop.
-    #[error("stopped; no file was made")]
+    #[error("interrupted; no file was created")]
     Stopped,
 }
 

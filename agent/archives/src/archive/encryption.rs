@@ -27,8 +27,8 @@ const SHOWN: usize = 64;
 pub enum RecipientError {
     /// A text that is no recipient.
     #[error(
-        "spec.encryption.recipients[{index}] ({shown}) is not an age recipient ({words}): give the public key that \
-         age-keygen prints, age1…"
+        "spec.encryption.recipients[{index}] ({shown}) is not an age recipient ({words}): use the public key that \
+         age-keygen prints (age1…)"
     )]
     NotOne {
         /// Which, from 0.
@@ -40,11 +40,11 @@ pub enum RecipientError {
     },
     /// age lets nobody weaken a file for recipients who want more.
     #[error(
-        "spec.encryption.recipients mixes post-quantum keys (age1pq1…) and classic keys (age1…), and an archive \
-         cannot be encrypted to both: use keys of one kind; `age-keygen -pq` makes an age1pq1… key"
+        "spec.encryption.recipients mixes post-quantum keys (age1pq1…) and classic keys (age1…), but a backup cannot \
+         be encrypted to both kinds: use keys of one kind; `age-keygen -pq` creates an age1pq1… key"
     )]
     Mixed,
-    #[error("spec.encryption.recipients is empty: name at least one age recipient, or remove spec.encryption")]
+    #[error("spec.encryption.recipients is empty: add at least one age recipient, or remove spec.encryption")]
     None,
 }
 
@@ -53,18 +53,21 @@ pub enum RecipientError {
 pub enum AgeIdentityError {
     /// A line that is no key. The line is not repeated.
     #[error(
-        "line {line} holds no age identity (AGE-SECRET-KEY-1… or AGE-SECRET-KEY-PQ-1…): give the file that \
-         age-keygen wrote. Passphrase-protected keys and plugin keys work only with the age tool itself"
+        "line {line} is not an age identity (AGE-SECRET-KEY-1… or AGE-SECRET-KEY-PQ-1…): use the file that age-keygen \
+         wrote. Passphrase-protected keys and plugin keys work only with the age tool itself"
     )]
     NotOne {
         /// Which, from 1.
         line: usize,
     },
     /// Neither UTF-8 nor UTF-16.
-    #[error("it is not a text file: give the file that age-keygen wrote")]
+    #[error("it is not a text file: use the file that age-keygen wrote")]
     NoText,
     /// No line at all.
-    #[error("it holds no age identity: give the file that age-keygen wrote, which has a line AGE-SECRET-KEY-…")]
+    #[error(
+        "it contains no age identity: use the file that age-keygen wrote, which has a line that starts with \
+         AGE-SECRET-KEY-…"
+    )]
     None,
 }
 
@@ -132,7 +135,7 @@ fn show(text: &str) -> String {
 fn explain(text: &str, words: &'static str) -> &'static str {
     let starts = |with: &str| text.get(..with.len()).is_some_and(|start| start.eq_ignore_ascii_case(with));
     if starts("AGE-SECRET-KEY-") {
-        "it is a PRIVATE key: treat it as leaked, and make a new key pair"
+        "it is a PRIVATE key: treat it as leaked, and generate a new key pair"
     } else if starts("ssh-") {
         "SSH keys are not supported"
     } else if !starts(POST_QUANTUM) && text.get(4..).is_some_and(|rest| starts("age1") && rest.contains('1')) {

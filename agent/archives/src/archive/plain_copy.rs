@@ -56,8 +56,8 @@ pub fn check_room_beside_spool(path: &Path, bytes: u64) -> Result<(), String> {
         return Ok(());
     }
     Err(format!(
-        "the file system of {} has {} MiB free, and needs {} MiB, including {} MiB that are kept free for \
-         etcd and backups: make room",
+        "the file system of {} has {} MiB free, but {} MiB are needed, including {} MiB that are reserved for etcd and \
+         backups: free up disk space",
         path.display(),
         space.available >> 20,
         needed >> 20,
@@ -66,7 +66,8 @@ pub fn check_room_beside_spool(path: &Path, bytes: u64) -> Result<(), String> {
 }
 
 fn or_give_up<T>(step: Result<T, impl std::fmt::Display>) -> Option<T> {
-    step.inspect_err(|error| tracing::warn!(%error, "the snapshot is not kept for its rehearsal")).ok()
+    step.inspect_err(|error| tracing::warn!(%error, "could not keep a local copy of the snapshot for the rehearsal"))
+        .ok()
 }
 
 #[cfg(test)]

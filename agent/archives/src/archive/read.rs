@@ -41,18 +41,19 @@ pub enum ArchiveReadError {
     #[error("the archive is corrupt: {0}")]
     Corrupt(String),
     /// What is in it is no sound snapshot.
-    #[error("the archive is corrupt: the snapshot in it is not sound: {0}")]
+    #[error("the archive is corrupt: the snapshot in it failed verification: {0}")]
     Snapshot(#[from] SnapshotError),
     /// It is sound and another than the manifest describes.
-    #[error("the archive is not the one that its manifest describes: {0}")]
+    #[error("the archive does not match its manifest.json: {0}")]
     Mismatch(String),
     /// The archive is of a kind that this version cannot read.
     #[error("{0}")]
     NotSupported(String),
     /// It is encrypted, and there is no key, or no right one.
     #[error(
-        "the archive is encrypted to {recipients}, and {have}: give the age identity of one of these recipients with \
-         --identity. Without Lifeboat: download it with any S3 client, then run `age --decrypt -i KEY | zstd -d`"
+        "the backup is encrypted to {recipients}, and {have}: pass the age identity (private key) of one of these \
+         recipients with --identity. To decrypt it without Lifeboat, download the archive with any S3 client, then run \
+         `age --decrypt -i KEY | zstd -d`"
     )]
     Encrypted {
         /// To whom.
@@ -63,7 +64,7 @@ pub enum ArchiveReadError {
     #[error("the snapshot cannot be written: {0}")]
     Write(#[source] io::Error),
     /// A thread died.
-    #[error("reading the archive ended unexpectedly")]
+    #[error("reading the archive stopped unexpectedly")]
     Stopped,
 }
 
@@ -93,7 +94,7 @@ pub async fn read_archive(
     let ManifestArchive { size_bytes, sha256, compression, recipients } = &manifest.archive;
     if compression != "zstd" {
         return Err(ArchiveReadError::NotSupported(format!(
-            "compression {compression:?} is not known to this version"
+            "compression {compression:?} is not supported by this version of Lifeboat"
         )));
     }
     let ArchiveReadOptions { sink, identities } = reading;
@@ -175,7 +176,7 @@ async fn download(
                 Ok(None) => return Ok(Some(StoredBytes { size, sha256: hash.finalize().into() })),
                 Err(error) if error.is_worth_retrying() && breaks < MOST_BREAKS => {
                     breaks += 1;
-                    tracing::warn!(key = %key, size, %error, "the download broke off; resuming it");
+                    tracing::warn!(key = %key, size, %error, "the download was interrupted; resuming it");
                     break;
                 }
                 Err(error) => return Err(error),
@@ -252,17 +253,20 @@ fn compare(facts: &CheckedSnapshot, described: &ManifestSnapshot) -> Result<(), 
     let found = hex::encode(file_sha256);
     if i64::try_from(*size) != Ok(described.size_bytes) || found != described.sha256 {
         return Err(format!(
-            "the snapshot has {size} bytes with SHA-256 {found}, the manifest says {} with {}",
+            "the snapshot has {size} bytes with SHA-256 {found}, but manifest.json specifies {} bytes with SHA-256 {}",
             described.size_bytes, described.sha256
         ));
     }
     let ContentCheck::Verified(database) = content else { return Ok(()) };
     let hash = database.content_hash.to_string();
     if described.content_hash.as_ref().is_some_and(|expected| *expected != hash) {
-        return Err(format!("its content hash is {hash}, the manifest says {:?}", described.content_hash));
+        return Err(format!("its content hash is {hash}, but manifest.json specifies {:?}", described.content_hash));
     }
     if described.revision.is_some_and(|expected| expected != database.revision) {
-        return Err(format!("its revision is {}, the manifest says {:?}", database.revision, described.revision));
+        return Err(format!(
+            "its revision is {}, but manifest.json specifies {:?}",
+            database.revision, described.revision
+        ));
     }
     Ok(())
 }

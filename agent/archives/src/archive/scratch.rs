@@ -43,7 +43,7 @@ struct SpillFile {
 impl Drop for SpillFile {
     fn drop(&mut self) {
         if let Err(error) = std::fs::remove_file(&self.path) {
-            tracing::warn!(path = %self.path.display(), %error, "spool file not removed");
+            tracing::warn!(path = %self.path.display(), %error, "could not remove a spool file");
         }
     }
 }
@@ -66,7 +66,8 @@ impl SpoolScratch {
 
     /// Writes what waits, if the spool still has room for it.
     fn flush(&mut self) -> io::Result<()> {
-        let full = || io::Error::new(io::ErrorKind::StorageFull, "the spool is full: raise limits.spool");
+        let full =
+            || io::Error::new(io::ErrorKind::StorageFull, "the upload buffer (spool) is full: increase limits.spool");
         let (limits, disk) = (self.limits.clone(), Arc::clone(&self.disk));
         let spilled = self.spilled()?;
         let kib = u32::try_from(spilled.tail.len().div_ceil(1024)).unwrap_or(u32::MAX);

@@ -29,7 +29,7 @@ pub fn seal_files(files: &HostFiles, recipients: &AgeRecipients) -> io::Result<S
     let sealed = STANDARD.encode(archive.into_inner()?.finish()?.finish()?);
     if sealed.len() > LARGEST_SEALED {
         let (size, limit) = (sealed.len() >> 10, LARGEST_SEALED >> 10);
-        return Err(io::Error::other(format!("compressed, the files take {size} KiB, and the limit is {limit} KiB")));
+        return Err(io::Error::other(format!("the compressed files take {size} KiB, but the limit is {limit} KiB")));
     }
     Ok(sealed)
 }
@@ -45,7 +45,7 @@ pub fn unseal_files(sealed: &str, identities: &AgeIdentities) -> io::Result<Host
         let name = entry.path()?.into_owned();
         if !entry.header().entry_type().is_file() || !name.components().all(|part| matches!(part, Component::Normal(_)))
         {
-            return Err(io::Error::other(format!("{} is not a plain file", name.display())));
+            return Err(io::Error::other(format!("{} is not a regular file", name.display())));
         }
         let mut content = Vec::new();
         entry.read_to_end(&mut content)?;

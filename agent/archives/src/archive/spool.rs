@@ -29,9 +29,9 @@ const LOOK_AGAIN: Duration = Duration::from_millis(250);
 pub enum SpoolError {
     /// Memory and disk were full until the deadline.
     #[error(
-        "the store accepted data more slowly than etcd sent it, and the upload buffer (spool) in {directory} filled \
-         up ({} allowed; a fifth of its file system stays free, at most 4 GiB): raise limits.spool, free space on this master, or \
-         find out what slows the store down",
+        "the store accepted data more slowly than etcd sent it, and the upload buffer (spool) in {directory} is full \
+         (its limit is {}, and it leaves 20% of the file system free, up to 4 GiB): increase limits.spool, free up \
+         disk space on this node, or find out why the store is slow",
         Quantity::human(*.limit)
     )]
     Full {
@@ -40,21 +40,24 @@ pub enum SpoolError {
         limit: u64,
     },
     /// A file could not be written or read.
-    #[error("the spool in {directory} cannot be used: {source}")]
+    #[error("the upload buffer (spool) in {directory} cannot be used: {source}")]
     File {
         directory: PathBuf,
         /// The system's words.
         source: io::Error,
     },
     /// A file came back other than it was written.
-    #[error("part {number} was damaged in the spool in {directory}: check the disk of this master")]
+    #[error(
+        "part {number} of the archive was corrupted in the upload buffer (spool) in {directory}: check the disk of \
+         this node"
+    )]
     Damaged {
         directory: PathBuf,
         /// Which part.
         number: u32,
     },
     /// The other side went away.
-    #[error("the upload ended")]
+    #[error("the upload was stopped")]
     Closed,
 }
 
@@ -113,7 +116,7 @@ struct SpoolFile {
 impl Drop for SpoolFile {
     fn drop(&mut self) {
         if let Err(error) = std::fs::remove_file(&self.path) {
-            tracing::warn!(path = %self.path.display(), %error, "spool file not removed");
+            tracing::warn!(path = %self.path.display(), %error, "could not remove a spool file");
         }
         self.on_disk.fetch_sub(1, Ordering::AcqRel);
     }

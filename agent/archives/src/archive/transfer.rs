@@ -81,12 +81,12 @@ pub enum TransferError {
     #[error(transparent)]
     Etcd(#[from] EtcdError),
     /// What etcd delivered is no sound snapshot.
-    #[error("the snapshot that etcd sent is not sound: {0}")]
+    #[error("the snapshot that etcd sent failed verification: {0}")]
     Snapshot(#[from] SnapshotError),
     /// etcd ended the stream in order, and too early.
     #[error(
-        "etcd ended its snapshot after {received} of {announced} bytes: check the log of the etcd pod and the disk \
-         of this master"
+        "etcd stopped sending the snapshot after {received} of {announced} bytes: check the log of the etcd pod and \
+         the disk of this node"
     )]
     EndedEarly {
         /// Bytes that came.
@@ -108,8 +108,8 @@ pub enum TransferError {
     Deadline(&'static str),
     /// Time is up, and it is known how much would have been enough.
     #[error(
-        "this attempt timed out: the store accepted {sent} of {archive} MiB of the archive in {seconds} s. At this \
-         speed, spec.limits.timeoutSeconds: {enough} is enough"
+        "this attempt timed out: the store accepted {sent} of {archive} MiB of the archive in {seconds} s. To allow \
+         for this speed, set spec.limits.timeoutSeconds: {enough}"
     )]
     TooSlow {
         /// MiB of the archive that the store has.
@@ -124,7 +124,7 @@ pub enum TransferError {
     #[error("cancelled")]
     Cancelled,
     /// A stage ended because another did, or a thread died.
-    #[error("a stage of the transfer ended unexpectedly")]
+    #[error("a stage of the transfer stopped unexpectedly")]
     Stopped,
 }
 
@@ -144,7 +144,7 @@ pub async fn begin_upload(
     cancel: &CancellationToken,
 ) -> Result<StartedUpload, TransferError> {
     let begin = || store.begin_upload(key);
-    match retry("beginning an upload", patience(deadline), cancel, begin).await {
+    match retry("starting an upload", patience(deadline), cancel, begin).await {
         Ok(upload) => Ok(StartedUpload { store: Arc::clone(store), key: key.clone(), upload: Arc::from(upload) }),
         Err(error) => Err(ended(error.into(), deadline, cancel, "waiting for the store")),
     }
@@ -168,9 +168,9 @@ impl StartedUpload {
         let words = match tokio::time::timeout(CLEAN_UP, clearing).await {
             Ok((Ok(()), Ok(()))) => return,
             Ok((Err(error), _) | (_, Err(error))) => error.to_string(),
-            Err(_elapsed) => format!("no answer within {} s", CLEAN_UP.as_secs()),
+            Err(_elapsed) => format!("no response within {} s", CLEAN_UP.as_secs()),
         };
-        tracing::warn!(key = %key, error = words, "an unfinished upload could not be aborted, and stays in the store");
+        tracing::warn!(key = %key, error = words, "an unfinished upload could not be aborted; it remains in the store");
     }
 }
 

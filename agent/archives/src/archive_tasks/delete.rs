@@ -57,7 +57,7 @@ pub async fn delete_archive(place: &ArchiveHandle, deletion: &ArchiveDeletion) -
     }
     rest?;
     if mark != DeletionMark::Written {
-        tracing::warn!(backup = %place.backup, "the record of who deleted this archive, and why, could not be written");
+        tracing::warn!(backup = %place.backup, "the record of who deleted this backup, and why, could not be written");
     }
     Ok(())
 }
@@ -86,7 +86,7 @@ async fn write_mark(place: &ArchiveHandle, deletion: &ArchiveDeletion) -> Result
             Ok(()) => return Ok(DeletionMark::Written),
             Err(ArchiveTaskError::Store(StoreError::Full { .. })) => return Ok(DeletionMark::NoRoom),
             Err(ArchiveTaskError::Store(error @ StoreError::Unavailable { .. })) => {
-                tracing::debug!(backup = %place.backup, %error, "the mark of a deletion was not taken");
+                tracing::debug!(backup = %place.backup, %error, "the store did not accept the deletion record");
             }
             Err(error) => return Err(error),
         }
@@ -100,7 +100,7 @@ async fn remove_manifest(place: &ArchiveHandle) -> Result<(), ArchiveTaskError> 
         // A store that only says so: the data must stay with its manifest.
         return Err(ArchiveTaskError::Store(StoreError::Unavailable {
             store: place.store.describe(),
-            words: format!("{} was deleted and is still there", place.manifest_uri()?),
+            words: format!("{} still exists, although the store reported that it was deleted", place.manifest_uri()?),
         }));
     }
     Ok(())
@@ -110,7 +110,7 @@ async fn remove_manifest(place: &ArchiveHandle) -> Result<(), ArchiveTaskError> 
 /// manifest is gone may count on it: then it comes back.
 async fn remove_manifest_unmarked(place: &ArchiveHandle) -> Result<(), ArchiveTaskError> {
     let key = place.manifest_key()?;
-    let manifest = match place.ask("reading the manifest", || place.store.get_small(&key, LARGEST_MANIFEST)).await {
+    let manifest = match place.ask("reading manifest.json", || place.store.get_small(&key, LARGEST_MANIFEST)).await {
         Ok(bytes) => Some(bytes),
         Err(StoreError::NotFound { .. }) => None,
         Err(error) => return Err(error.into()),
@@ -126,14 +126,14 @@ async fn remove_manifest_unmarked(place: &ArchiveHandle) -> Result<(), ArchiveTa
 async fn put_back(place: &ArchiveHandle, manifest: Bytes) -> Result<(), ArchiveTaskError> {
     let key = place.manifest_key()?;
     let put = || place.store.put(&key, manifest.clone(), PutMode::Overwrite);
-    if let Err(error) = place.ask("putting the manifest back", put).await {
+    if let Err(error) = place.ask("writing manifest.json back", put).await {
         // This is all that is left of it, and without it the data is no archive.
         let (uri, text) = (place.manifest_uri()?, String::from_utf8_lossy(&manifest));
         tracing::error!(
             %error,
             manifest = %text,
-            "the archive was pinned while it was being deleted, and its manifest.json could not be put back: to keep \
-             the backup, write the manifest in this log line to {uri}"
+            "the backup was pinned while it was being deleted, and its manifest.json could not be written back: to \
+             keep the backup, write the value of the manifest field of this log line to {uri}"
         );
         return Err(error.into());
     }

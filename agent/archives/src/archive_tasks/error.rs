@@ -39,13 +39,13 @@ pub enum ArchiveTaskError {
         source: DocumentError,
     },
     /// There is no such archive.
-    #[error("{uri} does not exist: the archive is gone")]
+    #[error("{uri} does not exist: the archive is missing")]
     Gone {
         /// Its manifest.
         uri: String,
     },
     /// An archive is not as it was written.
-    #[error("{uri} has {found} bytes, its manifest says {expected}")]
+    #[error("{uri} has {found} bytes, but its manifest.json specifies {expected}")]
     Differs {
         /// Its data.
         uri: String,
@@ -56,8 +56,8 @@ pub enum ArchiveTaskError {
     },
     /// Archives that are to stay may be lost, and this one may be the last.
     #[error(
-        "the archive was not deleted, because backup {name}, which retention keeps in its place, is missing or \
-         damaged: {why}"
+        "this backup was not deleted, because backup {name}, which retention keeps instead, is missing or damaged: \
+         {why}"
     )]
     Alone {
         /// What is to stay.
@@ -67,7 +67,7 @@ pub enum ArchiveTaskError {
     },
     /// The archive is kept for ever.
     #[error(
-        "the archive is pinned ({0}): remove the pin first, by `lifeboat backup unpin` or the annotation \
+        "the backup is pinned ({0}): remove the pin first, with `lifeboat backup unpin` or through the annotation \
          etcd.lifeboat.dev/pin of its EtcdBackup"
     )]
     Pinned(String),
@@ -75,10 +75,10 @@ pub enum ArchiveTaskError {
     #[error(transparent)]
     Read(#[from] ArchiveReadError),
     /// Nothing in the object asks for it any more.
-    #[error("the deletion of this archive is no longer requested; it was left alone")]
+    #[error("the backup was not deleted, because its deletion is no longer requested")]
     NotAsked,
     /// The decision is of an API server that was rewound since.
-    #[error("the deletion was decided before this cluster was restored; it was left alone")]
+    #[error("the backup was not deleted, because its deletion was decided before this cluster was restored")]
     BeforeRestore,
     /// A restore reverted the schedule whose retention decided this.
     #[error(
@@ -87,8 +87,8 @@ pub enum ArchiveTaskError {
     RetentionReverted(String),
     /// The annotation that asks for this came back with a restore.
     #[error(
-        "the annotation {0} was set before the cluster was restored, and is ignored. Remove it; if you still want \
-         this, set it again"
+        "the annotation {0} was set before the cluster was restored, so it is ignored. Remove the annotation, and set \
+         it again if you still want it to take effect"
     )]
     AnnotationReverted(&'static str),
     /// It is unknown whether a restore reverted the schedule.
@@ -98,10 +98,10 @@ pub enum ArchiveTaskError {
     #[error("status.backupId: {0}")]
     NoBackupId(String),
     /// There was no end of it.
-    #[error("the store was too slow: the work was not finished within {0} s; the next attempt continues it")]
+    #[error("the store was too slow: the task did not finish within {0} s; the next attempt will continue it")]
     Late(u64),
     /// The agent was stopped or the work was taken away.
-    #[error("the work was interrupted")]
+    #[error("the task was interrupted")]
     Interrupted,
 }
 

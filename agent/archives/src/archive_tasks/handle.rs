@@ -79,7 +79,7 @@ impl ArchiveHandle {
     /// Whether the backup exists.
     pub async fn has_manifest(&self) -> Result<bool, ArchiveTaskError> {
         let key = self.manifest_key()?;
-        match self.ask("looking for the manifest", || self.store.head(&key)).await {
+        match self.ask("checking for manifest.json", || self.store.head(&key)).await {
             Ok(_) => Ok(true),
             Err(StoreError::NotFound { .. }) => Ok(false),
             Err(error) => Err(error.into()),

@@ -26,7 +26,7 @@ async fn see(place: &ArchiveHandle) -> Result<(), ArchiveTaskError> {
     let key = place.data_key(&manifest.data)?;
     let uri = place.store.uri(&key);
     let expected = manifest.archive.size_bytes;
-    match place.ask("looking at an archive that stays", || place.store.head(&key)).await {
+    match place.ask("checking a backup that retention keeps", || place.store.head(&key)).await {
         Ok(data) if i64::try_from(data.size) == Ok(expected) => Ok(()),
         Ok(data) => Err(ArchiveTaskError::Differs { uri, found: data.size, expected }),
         Err(StoreError::NotFound { .. }) => Err(ArchiveTaskError::Gone { uri }),

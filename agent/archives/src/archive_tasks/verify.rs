@@ -25,8 +25,10 @@ pub async fn verify_archive(
     let (level, shortfall) = match facts.content {
         ContentCheck::Verified(_) => (VerificationLevel::Content, None),
         ContentCheck::Unverified { reason } => {
-            let words =
-                format!("this version cannot check the pages, so reading the archive again would not help: {reason}");
+            let words = format!(
+                "this version of Lifeboat cannot check the database pages, so verifying the backup again would not \
+                 help: {reason}"
+            );
             (VerificationLevel::Checksum, Some(TaskError::new(Reason::NotSupported, words)))
         }
     };

@@ -12,41 +12,41 @@ use super::{ArchiveError, ArchiveSelector};
 use crate::archive_tasks::{ArchiveDeletion, delete_archive, remove_pin, write_pin};
 use crate::manifest::FoundManifest;
 
-/// Which archive goes.
+/// The backup to delete.
 #[derive(Debug, clap::Args)]
 pub struct DeleteArguments {
-    /// Which archive.
+    /// The backup.
     #[command(flatten)]
     which: ArchiveSelector,
-    /// By what right.
+    /// The ownership check.
     #[command(flatten)]
     right: OwnershipArguments,
-    /// Delete without asking.
+    /// Delete without asking for confirmation.
     #[arg(long)]
     yes: bool,
 }
 
-/// Which archive is kept for ever.
+/// The backup to pin.
 #[derive(Debug, clap::Args)]
 pub struct PinArguments {
-    /// Which archive.
+    /// The backup.
     #[command(flatten)]
     which: ArchiveSelector,
-    /// Why the archive is kept; stored with the pin.
-    #[arg(long, value_name = "WORDS")]
+    /// Reason for keeping the backup. It is stored with the pin.
+    #[arg(long, value_name = "TEXT")]
     reason: String,
-    /// By what right.
+    /// The ownership check.
     #[command(flatten)]
     right: OwnershipArguments,
 }
 
-/// Which archive is no longer kept for ever.
+/// The backup to unpin.
 #[derive(Debug, clap::Args)]
 pub struct UnpinArguments {
-    /// Which archive.
+    /// The backup.
     #[command(flatten)]
     which: ArchiveSelector,
-    /// By what right.
+    /// The ownership check.
     #[command(flatten)]
     right: OwnershipArguments,
 }
@@ -84,7 +84,7 @@ pub async fn run_pin(
     let (shelf, FoundManifest { manifest, signature: _ }) = ClusterArchives::open_one(&which, cancel).await?;
     right.check(&shelf).await?;
     let pin = write_pin(&shelf.archive_handle(&manifest.backup_id), &reason, Timestamp::now()).await?;
-    Ok(writeln!(out, "{} is kept until it is unpinned: {}", manifest.backup_id, pin.reason)?)
+    Ok(writeln!(out, "{} is pinned, and cannot be deleted until you unpin it: {}", manifest.backup_id, pin.reason)?)
 }
 
 /// Unpins an archive.

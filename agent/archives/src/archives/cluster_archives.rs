@@ -109,8 +109,8 @@ impl ClusterArchives {
         let place = shelf.store.describe();
         match shelf.newest_of_all().await? {
             Some(only) if wanted == "latest" => Err(ArchiveError::Refused(format!(
-                "{place} holds only safety backups, which restores took of the state that they replaced. `latest` \
-                 never selects those: to use the newest, give its name, {}",
+                "{place} contains only safety backups, which a restore takes before it replaces the data. `latest` \
+                 never selects a safety backup. To use the newest one, specify its ID: {}",
                 only.manifest.backup_id
             ))),
             Some(_) | None => Err(ArchiveError::NoSuchArchive { place, wanted: wanted.to_owned() }),
@@ -129,7 +129,7 @@ impl ClusterArchives {
         let other = self.newest(|found| !found.manifest.is_safety() && holds_no_alarm(&found.manifest)).await?;
         let other = other.map_or_else(
             || "no backup in this location is known to be free of alarms".to_owned(),
-            |found| format!("the newest one without an alarm is {}", found.manifest.backup_id),
+            |found| format!("the newest backup without an alarm is {}", found.manifest.backup_id),
         );
         Ok(Some(format!("{words}; {other}")))
     }
@@ -178,7 +178,7 @@ impl ClusterArchives {
                 Ok(manifest) => found.push(FoundArchive { listed, manifest }),
                 Err(ManifestError::Store(StoreError::NotFound { .. })) => {}
                 Err(ManifestError::Store(error)) if is_of_the_store(&error) => return Err(error.into()),
-                Err(error) => self.leave_out(format!("{} is left out: {error}", listed.id)),
+                Err(error) => self.leave_out(format!("{} was skipped: {error}", listed.id)),
             }
         }
         Ok(found)

@@ -127,7 +127,7 @@ fn is_uid(name: &str) -> bool {
 /// What lies directly below a prefix, or the first page of it.
 async fn list(store: &dyn ObjectStore, prefix: &str, cancel: &CancellationToken) -> Result<ListPage, StoreError> {
     let request = ListRequest { delimiter: true, ..ListRequest::under(prefix) };
-    retry("looking for clusters", RetryPolicy::until(PATIENCE), cancel, || store.list(&request)).await
+    retry("listing the clusters", RetryPolicy::until(PATIENCE), cancel, || store.list(&request)).await
 }
 
 #[cfg(test)]
@@ -161,14 +161,18 @@ mod tests {
             (vec!["UID/owner.json".into()], UID, 1),
             (vec![of("me/")], "me", 2),
             (vec![of("UID/"), of("OTHER/")], "several clusters", 1),
-            (vec![of("prod/UID/")], "but prod/ below it does", 2),
-            (vec![of("etcd/prod/UID/"), "velero/a/b".into(), "velero/c/d".into()], "but etcd/prod/ below it does", 4),
+            (vec![of("prod/UID/")], "but its subdirectory prod/ does", 2),
+            (
+                vec![of("etcd/prod/UID/"), "velero/a/b".into(), "velero/c/d".into()],
+                "but its subdirectory etcd/prod/ does",
+                4,
+            ),
             (vec![of(""), "owner.json".into()], "shorten the location", 1),
             (vec![of("")], "shorten the location", 2),
-            (vec![of("backups/UID/")], "but backups/ below it does", 2),
+            (vec![of("backups/UID/")], "but its subdirectory backups/ does", 2),
             (vec!["20261124-020304-00000001/manifest.json".into()], "shorten the location", 1),
-            (vec!["velero/a".into()], "holds no archive of any cluster", 2),
-            (vec![], "holds no archive of any cluster", 1),
+            (vec!["velero/a".into()], "contains no backups of any cluster", 2),
+            (vec![], "contains no backups of any cluster", 1),
         ] {
             let names: Vec<&str> = files.iter().map(String::as_str).collect();
             let (words, calls) = found(&names).await;

@@ -138,17 +138,17 @@ pub enum LocationFileError {
         words: String,
     },
     /// It describes several.
-    #[error("{path} describes several locations: pass --name with one of {names}", path = .path.display())]
+    #[error("{path} describes several locations: pass --location-name with one of {names}", path = .path.display())]
     Several {
         path: PathBuf,
         /// What they are called.
         names: String,
     },
     /// It describes others.
-    #[error("{path} describes no location {wanted:?}; it has: {names}", path = .path.display())]
+    #[error("{path} has no location named {wanted:?}; locations in this file: {names}", path = .path.display())]
     NoSuchName { path: PathBuf, wanted: String, names: String },
     #[error(
-        "{root}, which {path} names in spec.directory.path, is not a directory on this machine: is it mounted?",
+        "{root} (spec.directory.path in {path}) is not a directory on this machine: check that it is mounted",
         root = .root.display(),
         path = .path.display()
     )]
@@ -160,8 +160,9 @@ pub enum LocationFileError {
     },
     /// No keys for the store.
     #[error(
-        "no keys for the store: set {variables}, or put them into a file and name it in spec.{field}.credentialsFile \
-         of {path}, or add the Secret to that location file (it is not read from the API server)",
+        "no credentials for the store: set {variables}, or save the credentials in a file and set \
+         spec.{field}.credentialsFile in {path} to that file, or add the Secret to the location file (the Secret is \
+         not read from the API server)",
         path = .path.display()
     )]
     NoKeys {
@@ -182,7 +183,7 @@ pub enum LocationFileError {
     /// No certificate of the store.
     #[error(
         "the store's CA is in a ConfigMap (spec.{field}.caBundleRef of {path}), which cannot be read without an API \
-         server: add the ConfigMap to the location file, name a PEM file in spec.{field}.caBundleFile, or remove \
+         server: add the ConfigMap to the location file, set spec.{field}.caBundleFile to a PEM file, or remove \
          caBundleRef if this machine already trusts the store",
         path = .path.display()
     )]
@@ -269,7 +270,7 @@ impl LocationFile {
                 .map_err(|error: serde_norway::Error| wrong(error.to_string()))?;
         // A typo would be another place, or another way into it, without a word.
         if !unknown.is_empty() {
-            return Err(wrong(format!("a location has no field {}: is it a typo?", unknown.join(", "))));
+            return Err(wrong(format!("unknown field {}: check the spelling", unknown.join(", "))));
         }
         let bucket = LocationBucket::of(&spec);
         if bucket.is_none() && (spec.directory.is_none() || spec.provider() != "Directory") {
@@ -304,8 +305,12 @@ impl LocationFile {
         let directory = directory.map(|place| ("spec.directory.subPath".to_owned(), place.sub_path.as_str()));
         let (field, value) = bucket.or(directory)?;
         let path = self.path.display();
-        (value.trim() != value)
-            .then(|| format!("{field} of {path} is {value:?}, with a space at its end: write {:?}", value.trim()))
+        (value.trim() != value).then(|| {
+            format!(
+                "{field} of {path} is {value:?}, which starts or ends with whitespace: change it to {:?}",
+                value.trim()
+            )
+        })
     }
 
     /// The object, as an API server would hold it; one without a name has that of its file.
@@ -463,7 +468,9 @@ fn read_objects(path: &Path) -> Result<Vec<Value>, LocationFileError> {
         path.to_str().and_then(|path| path.strip_prefix("s3:/")).map(|_| "s3: {bucket: …, prefix: …}".to_owned())
     };
     if let Some(example) = example {
-        return Err(wrong(format!("write a file with `spec: {{{example}}}`, and give its name")));
+        return Err(wrong(format!(
+            "create a location file that contains `spec: {{{example}}}`, and pass the path of that file"
+        )));
     }
     let bytes =
         std::fs::read(path).map_err(|source| LocationFileError::Unreadable { path: path.to_owned(), source })?;
@@ -494,7 +501,7 @@ fn find<K: DeserializeOwned>(objects: &[Value], location: &Value, kind: &str, na
     let is_meant = |object: &&Value| kind_of(object) == Some(kind) && name_of(object) == Some(name) && is_near(object);
     let Some(found) = objects.iter().rfind(is_meant) else { return Ok(None) };
     if found.get("sops").is_some() {
-        return Err(format!("{kind} {name:?} in it is encrypted: decrypt the file first, `sops --decrypt`"));
+        return Err(format!("{kind} {name:?} in it is encrypted: decrypt the file first with `sops --decrypt`"));
     }
     let read = serde_norway::from_value(found.clone());
     read.map(Some).map_err(|error| format!("{kind} {name:?} in it cannot be read: {error}"))
@@ -669,7 +676,7 @@ mod tests {
         ] {
             let (_dir, path) = written(text);
             let error = LocationFile::read(&path).unwrap_err().to_string();
-            assert!(error.contains(&format!("a location has no field {field}")), "{error}");
+            assert!(error.contains(&format!("unknown field {field}")), "{error}");
         }
         // What the API server adds is no typo.
         let (_dir, path) = written(
@@ -689,7 +696,7 @@ mod tests {
         assert!(LocationFile::read(&path).unwrap().open(&NO_KEYS).await.is_ok());
         std::fs::remove_dir(dir.path().join("shelf")).unwrap();
         let error = LocationFile::read(&path).unwrap().open(&NO_KEYS).await.unwrap_err();
-        assert!(error.to_string().contains("is it mounted?") && error.exit_code() == 4, "{error}");
+        assert!(error.to_string().contains("check that it is mounted") && error.exit_code() == 4, "{error}");
     }
 
     #[test]
@@ -707,11 +714,11 @@ mod tests {
         };
         let (_dir, path) = written(&format!("kind: List\nitems: [{}, {}]", item("offsite"), item("onsite")));
         let error = LocationFile::read(&path).unwrap_err();
-        assert!(error.to_string().ends_with("pass --name with one of offsite, onsite"), "{error}");
+        assert!(error.to_string().ends_with("pass --location-name with one of offsite, onsite"), "{error}");
         assert_eq!(crate::archives::ArchiveError::from(error).exit_code(), 4);
         assert_eq!(LocationFile::read_named(&path, Some("onsite")).unwrap().name(), "onsite");
         let error = LocationFile::read_named(&path, Some("nosuch")).unwrap_err().to_string();
-        assert!(error.ends_with("no location \"nosuch\"; it has: offsite, onsite"), "{error}");
+        assert!(error.ends_with("no location named \"nosuch\"; locations in this file: offsite, onsite"), "{error}");
         assert_eq!(LocationFile::read_all(&path).unwrap().len(), 2);
     }
 
@@ -785,7 +792,7 @@ mod tests {
     #[test]
     fn a_blank_that_nobody_sees_is_told_of() {
         for (spec, doubt) in [
-            ("s3: {bucket: etcd-backups, prefix: 'demo '}", Some("write \"demo\"")),
+            ("s3: {bucket: etcd-backups, prefix: 'demo '}", Some("change it to \"demo\"")),
             ("directory: {mount: nfs, path: /x, subPath: ' demo'}", Some("spec.directory.subPath")),
             ("s3: {bucket: etcd-backups, prefix: demo}", None),
         ] {

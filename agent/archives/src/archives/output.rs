@@ -15,10 +15,10 @@ use super::cluster_archives::FoundArchive;
 use super::trust::{describe_signature, signature_label};
 use crate::manifest::FoundManifest;
 
-/// Form of the output.
+/// Output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum ArchiveOutputFormat {
-    /// For people.
+    /// A human-readable table.
     #[default]
     Table,
     /// JSON.
@@ -27,27 +27,28 @@ pub enum ArchiveOutputFormat {
     Yaml,
 }
 
-/// A manifest with what its signature is worth, for programs.
+/// A backup's `manifest.json`, and the state of its signature.
 #[derive(Serialize, schemars::JsonSchema)]
 pub struct ShownArchive<'m> {
     #[serde(flatten)]
     manifest: &'m Manifest,
-    /// What is known of who wrote the manifest.
+    /// The result of verifying the signature of `manifest.json`.
     signature: &'m SignatureState,
-    /// A restore took it of the state that it was about to replace; `latest` never means such a one.
+    /// Whether this is a safety backup, which a restore takes before it replaces the data. `latest` never selects a
+    /// safety backup.
     #[serde(rename = "isSafety")]
     is_safety: bool,
 }
 
-/// The same with what a listing tells.
+/// A backup in a list: its `manifest.json`, the state of its signature, and its state in the location.
 #[derive(Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ListedArchive<'m> {
     #[serde(flatten)]
     archive: ShownArchive<'m>,
-    /// Nothing deletes it until it is unpinned.
+    /// Whether the backup is pinned. A pinned backup cannot be deleted.
     is_pinned: bool,
-    /// Why nobody can restore from it.
+    /// Why the backup cannot be restored; null if no problem is known.
     trouble: Option<&'static str>,
 }
 
@@ -58,29 +59,29 @@ impl<'m> From<&'m FoundArchive> for ListedArchive<'m> {
     }
 }
 
-/// What was proven of an archive, for programs.
+/// The result of verifying a backup.
 #[derive(Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "Proof")]
 pub struct ArchiveProof<'p> {
-    /// Identity of the backup.
+    /// ID of the backup.
     #[schemars(with = "String")]
     backup_id: &'p BackupId,
-    /// What was proven.
+    /// The verification level that was reached.
     verified: VerificationLevel,
-    /// Bytes of the snapshot.
+    /// Size of the snapshot in bytes.
     size_bytes: u64,
-    /// SHA-256 of the snapshot, hex.
+    /// SHA-256 of the snapshot, in hexadecimal.
     sha256: String,
-    /// Newest revision; nothing where the pages could not be read.
+    /// Latest revision in the snapshot; null if the database pages could not be read.
     revision: Option<i64>,
-    /// Identity of the content.
+    /// Hash that identifies the content of the database.
     content_hash: Option<String>,
-    /// Entries of the database.
+    /// Number of entries in the database.
     keys: Option<u64>,
-    /// What is known of who wrote the manifest.
+    /// The result of verifying the signature of `manifest.json`.
     signature: &'p SignatureState,
-    /// Where the snapshot is now; nothing where it was only read.
+    /// The file to which the snapshot was written; null if the backup was only verified.
     file: Option<&'p Path>,
 }
 
@@ -122,7 +123,7 @@ pub fn write_list(
 
 /// What every archive has in a table.
 const COLUMNS: [&str; 10] =
-    ["BACKUP", "SNAPSHOT OF", "NAME", "NODE", "ETCD", "REVISION", "SIZE", "STORED", "VERIFIED", "SIGNATURE"];
+    ["BACKUP", "SNAPSHOT TIME", "NAME", "NODE", "ETCD", "REVISION", "SIZE", "STORED", "VERIFIED", "SIGNATURE"];
 
 /// A row with one more column.
 fn beside(row: [String; 10], last: &str) -> [String; 11] {
@@ -208,11 +209,15 @@ pub fn write_proof(
         ArchiveOutputFormat::Table => {
             let revision = database.map_or_else(|| "unknown".to_owned(), |database| database.revision.to_string());
             let size = Quantity::human(facts.size);
-            writeln!(out, "{} is whole and sound: {size}, revision {revision}", manifest.backup_id)?;
+            writeln!(out, "{} is complete and intact: {size}, revision {revision}", manifest.backup_id)?;
             writeln!(out, "{}", describe_signature(signature))?;
             if let Some(file) = file {
                 let word = shell_path(file);
-                writeln!(out, "{} is an etcd snapshot; `etcdutl snapshot restore {word} …` reads it", file.display())?;
+                writeln!(
+                    out,
+                    "{} is an etcd snapshot that you can use with `etcdutl snapshot restore {word} …`",
+                    file.display()
+                )?;
             }
             Ok(())
         }

@@ -16,14 +16,14 @@ use crate::location::ownership::{OwnershipChecker, OwnershipError};
 /// For how long a store that does not say whose the archives are is asked again.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// By what right archives are changed.
+/// Options of the check that this node owns the backups.
 #[derive(Debug, clap::Args)]
 pub struct OwnershipArguments {
-    /// Directory in which this master's agent keeps its host id.
+    /// Directory in which this node's agent stores its host ID.
     #[arg(long, value_name = "DIR", env = "LIFEBOAT_STATE_DIR", default_value = "/var/lib/lifeboat")]
     state_dir: PathBuf,
-    /// Change archives although the location's owner.json does not list this machine as a master of their cluster. Use
-    /// it only if that cluster is gone, or if you run it.
+    /// Change backups even if the location's owner.json does not list this machine as a control-plane node of their
+    /// cluster. Use this only if that cluster no longer exists, or if you administer it.
     #[arg(long)]
     although_not_owner: bool,
 }
@@ -38,23 +38,23 @@ impl OwnershipArguments {
         let ClusterArchives { store, cluster, cancel, .. } = shelf;
         let refused = |words: String| {
             ArchiveError::Refused(format!(
-                "{words}; nothing was changed. Run this on a master of cluster {cluster}, or, if you are sure, with \
-                 --although-not-owner"
+                "{words}; nothing was changed. Run this command on a control-plane node of cluster {cluster}. If you \
+                 are sure that you want to change these backups from this machine, add --although-not-owner"
             ))
         };
         let own = read_host_id(state_dir).map_err(|error| ArchiveError::Refused(error.to_string()))?;
         let own = own.ok_or_else(|| {
-            refused("this machine has no host id, so it is not a master with a Lifeboat agent".to_owned())
+            refused("this machine has no host ID, so it is not a control-plane node with a Lifeboat agent".to_owned())
         })?;
         let ownership = OwnershipChecker { store: store.as_ref(), cluster, me: &own, patience: PATIENCE, cancel };
         match ownership.check().await {
             Ok(()) => Ok(()),
             Err(OwnershipError::Store(error)) => Err(error.into()),
             Err(OwnershipError::OwnedByAnother(_)) => {
-                Err(refused("this machine's host id is not listed in the cluster's owner.json".to_owned()))
+                Err(refused("this machine's host ID is not listed in the cluster's owner.json".to_owned()))
             }
             Err(OwnershipError::Unclaimed { uri }) => {
-                Err(refused(format!("{uri} does not exist, so it is not known whose archives these are")))
+                Err(refused(format!("{uri} does not exist, so the owner of these backups is unknown")))
             }
             Err(error @ (OwnershipError::Document { .. } | OwnershipError::Damaged(_))) => {
                 Err(refused(error.to_string()))
@@ -75,7 +75,7 @@ pub async fn confirm_change(
     }
     if !io::stdin().is_terminal() {
         return Err(ArchiveError::Refused(
-            "there is no terminal to ask for confirmation: pass --yes to go ahead".to_owned(),
+            "there is no terminal to ask for confirmation: pass --yes to continue".to_owned(),
         ));
     }
     ask(out, question, || io::stdin().lock(), cancel).await

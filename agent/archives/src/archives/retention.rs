@@ -31,66 +31,67 @@ use crate::catalog::listing::{CatalogListing, ListedBackup};
 use crate::catalog::{BackupRemnant, remnant_of, remove_marks};
 use crate::manifest::FoundManifest;
 
-/// A policy, and where it is looked at.
+/// A retention policy, and the location to evaluate it in.
 #[derive(Debug, clap::Args)]
 pub struct RetentionArguments {
-    /// Where.
+    /// The location.
     #[command(flatten)]
     place: ArchiveLocationArguments,
     /// The policy.
     #[command(flatten)]
     policy: RetentionPolicyArguments,
-    /// Only archives of this schedule. Without it, the policy is applied to each schedule separately.
+    /// Consider only the backups of this schedule. By default, the policy is applied to each schedule separately.
     #[arg(long, value_name = "NAME")]
     schedule: Option<String>,
-    /// Only archives that no schedule made (by commands, cron, or EtcdBackups created by hand), as one group, and the
-    /// safety backups of restores as another. Without this flag they are all kept.
+    /// Consider only backups that no schedule created. The policy is applied separately to manual backups (from
+    /// commands, cron jobs or manually created EtcdBackups) and to the safety backups of restores. Without this flag,
+    /// all of these backups are kept.
     #[arg(long, conflicts_with = "schedule")]
     by_hand: bool,
     /// Time zone in which days, weeks, months and years begin.
     #[arg(long, value_name = "ZONE", default_value = "Etc/UTC")]
     time_zone: String,
-    /// Delete what the policy does not keep. Without it nothing is changed.
+    /// Delete the backups that the policy does not keep. By default, nothing is changed.
     #[arg(long)]
     apply: bool,
-    /// Delete without asking.
+    /// Delete without asking for confirmation.
     #[arg(long, requires = "apply")]
     yes: bool,
-    /// By what right.
+    /// The ownership check.
     #[command(flatten)]
     right: OwnershipArguments,
-    /// Form of the output.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t)]
     output: ArchiveOutputFormat,
 }
 
-/// What is kept; as in spec.retention of a schedule, but nothing by default.
+/// The backups to keep, as in spec.retention of a schedule. No keep rule is set by default.
 #[derive(Clone, Debug, clap::Args)]
 #[group(required = true, multiple = true)]
 pub struct RetentionPolicyArguments {
-    /// Keep this many of the newest archives.
+    /// Keep this many of the newest backups.
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(i32).range(0..=10_000))]
     keep_last: i32,
-    /// Keep the newest archive of each hour, for this many hours that have one.
+    /// Keep the newest backup of each hour, for the last N hours that have a backup.
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(i32).range(0..=10_000))]
     keep_hourly: i32,
-    /// Keep the newest archive of each day, for this many days that have one.
+    /// Keep the newest backup of each day, for the last N days that have a backup.
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(i32).range(0..=10_000))]
     keep_daily: i32,
-    /// Keep the newest archive of each week, for this many weeks that have one.
+    /// Keep the newest backup of each week, for the last N weeks that have a backup.
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(i32).range(0..=10_000))]
     keep_weekly: i32,
-    /// Keep the newest archive of each month, for this many months that have one.
+    /// Keep the newest backup of each month, for the last N months that have a backup.
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(i32).range(0..=10_000))]
     keep_monthly: i32,
-    /// Keep the newest archive of each year, for this many years that have one.
+    /// Keep the newest backup of each year, for the last N years that have a backup.
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(i32).range(0..=10_000))]
     keep_yearly: i32,
-    /// Delete archives older than this many days, whatever the other rules say. Without any other rule, all younger
-    /// ones are kept.
+    /// Delete backups older than this many days, even if a --keep rule would keep them. If no other rule is set, all
+    /// newer backups are kept.
     #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(i32).range(1..=36_500))]
     max_age_days: Option<i32>,
-    /// Always keep at least this many verified archives.
+    /// Always keep at least this many verified backups.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(i32).range(1..=1_000))]
     minimum_healthy: i32,
 }
@@ -120,25 +121,25 @@ impl RetentionPolicyArguments {
     }
 }
 
-/// One archive, judged.
+/// The retention decision for one backup.
 #[derive(Debug, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct JudgedArchive {
-    /// Identity of the backup.
+    /// ID of the backup.
     #[schemars(with = "String")]
     backup_id: BackupId,
     /// Name of its EtcdBackup.
     name: String,
-    /// The schedule that it is of; nothing where it was made by hand.
+    /// The schedule that created the backup; null if no schedule created it.
     schedule: Option<String>,
     /// That schedule as the table has it, where there were several of its name.
     #[serde(skip)]
     series: Option<String>,
-    /// When the snapshot was begun.
+    /// When the snapshot was started.
     snapshot_of: String,
-    /// Whether it stays.
+    /// Whether the backup is kept or deleted.
     decision: ExpiryDecision,
-    /// Why, in words.
+    /// The reasons for the decision, as text.
     reasons: Vec<String>,
     /// What is to be seen before this one goes.
     #[serde(skip)]
@@ -152,8 +153,9 @@ pub async fn run_retention(
     cancel: &CancellationToken,
 ) -> Result<(), ArchiveError> {
     let RetentionArguments { place, policy, schedule, by_hand, time_zone, apply, yes, right, output } = arguments;
-    let zone = TimeZone::get(&time_zone)
-        .map_err(|_| ArchiveError::Refused(format!("{time_zone:?} is not a time zone: use an IANA name")))?;
+    let zone = TimeZone::get(&time_zone).map_err(|_| {
+        ArchiveError::Refused(format!("{time_zone:?} is not a time zone: use an IANA name, such as Europe/Berlin"))
+    })?;
     let shelf = ClusterArchives::open(&place, cancel).await?;
     if apply {
         right.check(&shelf).await?;
@@ -172,14 +174,16 @@ pub async fn run_retention(
     written?;
     let mut going: Vec<JudgedArchive> = rows.into_iter().filter(|row| row.decision == ExpiryDecision::Expire).collect();
     if !going.is_empty() {
-        let question = format!("Permanently delete {} archives from {}?", going.len(), shelf.store.describe());
+        let question = format!("Permanently delete {} backups from {}?", going.len(), shelf.store.describe());
         confirm_change(out, yes, &question, cancel).await?;
         // The oldest first.
         going.reverse();
         carry_out(&shelf, going, out, output).await?;
     }
     if let Err(error) = clear_marks(&shelf).await {
-        print_remark(&format!("the leftovers of archives deleted long ago could not be removed: {error}"));
+        print_remark(&format!(
+            "the deletion records of backups that were deleted long ago could not be removed: {error}"
+        ));
     }
     Ok(())
 }
@@ -270,12 +274,12 @@ async fn survey(shelf: &ClusterArchives) -> Result<Vec<RetainedArchive>, Archive
 fn doubt_of(found: &FoundArchive, cluster: &str) -> Option<&'static str> {
     let FoundManifest { manifest, signature } = &found.manifest;
     match signature {
-        SignatureState::Invalid => Some("its manifest was altered"),
+        SignatureState::Invalid => Some("its manifest.json was altered"),
         SignatureState::Valid(_) | SignatureState::Unknown(_) | SignatureState::Unsigned => {
             if manifest.cluster.uid == cluster {
                 found.defect()
             } else {
-                Some("its manifest belongs to another cluster")
+                Some("its manifest.json belongs to another cluster")
             }
         }
     }
@@ -339,7 +343,7 @@ fn refuse_unknown(wanted: &str, archives: &[RetainedArchive]) -> Result<(), Arch
     }
     let known = if known.is_empty() { "none".to_owned() } else { Vec::from_iter(known).join(", ") };
     Err(ArchiveError::Refused(format!(
-        "no archive here belongs to schedule {wanted:?}; schedules with archives: {known}"
+        "this location has no backups of schedule {wanted:?}; schedules with backups: {known}"
     )))
 }
 
@@ -399,7 +403,7 @@ fn label_of(ScheduleIdentity { schedule, namespace, uid }: &ScheduleIdentity, al
 }
 
 fn stays() -> RetentionDecision {
-    let why = "made by no schedule: kept unless --by-hand is given".to_owned();
+    let why = "not created by a schedule: kept unless you pass --by-hand".to_owned();
     RetentionDecision { decision: ExpiryDecision::Keep, reasons: vec![RetentionReason::NotCounted(why)] }
 }
 
@@ -447,7 +451,7 @@ fn write_rows(
     match output {
         ArchiveOutputFormat::Json | ArchiveOutputFormat::Yaml => write_value(out, output, &rows),
         ArchiveOutputFormat::Table => {
-            let mut table = vec![["BACKUP", "SCHEDULE", "SNAPSHOT OF", "DECISION", "REASONS"].map(str::to_owned)];
+            let mut table = vec![["BACKUP", "SCHEDULE", "SNAPSHOT TIME", "DECISION", "REASONS"].map(str::to_owned)];
             table.extend(rows.iter().map(|row| {
                 let decision = match row.decision {
                     ExpiryDecision::Keep => "Keep",

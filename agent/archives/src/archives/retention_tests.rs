@@ -44,7 +44,7 @@ fn each_schedule_is_judged_apart_and_what_was_made_by_hand_stays() {
     assert_eq!(
         judged(archives(), None),
         [
-            "x-20261101060000 Keep not counted: made by no schedule: kept unless --by-hand is given",
+            "x-20261101060000 Keep not counted: not created by a schedule: kept unless you pass --by-hand",
             "a-20261101060000 Expire kept by no rule (last 1)",
             "a-20261102060000 Keep last 1 of 1",
             "b-20261103060000 Keep last 1 of 1",
@@ -53,7 +53,7 @@ fn each_schedule_is_judged_apart_and_what_was_made_by_hand_stays() {
     assert_eq!(judged(archives(), Some("b")), ["b-20261103060000 Keep last 1 of 1"], "all others are left out");
     assert!(refuse_unknown("b", &archives()).is_ok());
     let error = refuse_unknown("nosuch", &archives()).unwrap_err();
-    assert!(error.to_string().ends_with("schedules with archives: a, b") && error.exit_code() == 4, "{error}");
+    assert!(error.to_string().ends_with("schedules with backups: a, b") && error.exit_code() == 4, "{error}");
 }
 
 #[test]
@@ -100,7 +100,7 @@ fn an_archive_made_by_hand_from_a_copy_of_a_run_is_not_the_schedules() {
     let mut copied = archive(1, Some("a"));
     copied.manifest.object.name = "before-the-upgrade".into();
     let [row, ..] = &judged(vec![copied, archive(2, Some("a"))], None)[..] else { panic!() };
-    assert_eq!(row, "before-the-upgrade Keep not counted: made by no schedule: kept unless --by-hand is given");
+    assert_eq!(row, "before-the-upgrade Keep not counted: not created by a schedule: kept unless you pass --by-hand");
 }
 
 /// Altered manifests and archives whose deletion has begun let no other go: nobody may count on them.
@@ -134,8 +134,8 @@ async fn what_was_altered_or_given_up_is_not_counted() {
             "a-20261101060000 Expire kept by no rule (last 1)",
             "a-20261102060000 Keep last 1 of 1",
             "a-20261103060000 Keep not counted: it was given up, and its deletion is not finished",
-            "a-20261104060000 Keep not counted: its manifest was altered",
-            "a-20261105060000 Keep not counted: its manifest belongs to another cluster",
+            "a-20261104060000 Keep not counted: its manifest.json was altered",
+            "a-20261105060000 Keep not counted: its manifest.json belongs to another cluster",
         ]
     );
 }
@@ -165,7 +165,7 @@ async fn what_remains_is_seen_before_anything_goes() {
     put(2, "snapshot-1-aa.db.zst", Vec::new()).await;
     let error = carry_out(&shelf, rows, &mut std::io::sink(), ArchiveOutputFormat::Table).await.unwrap_err();
     assert!(
-        error.to_string().contains("20261102-060000-00000001, which retention keeps in its place, is missing"),
+        error.to_string().contains("20261102-060000-00000001, which retention keeps instead, is missing"),
         "{error}"
     );
     put(2, "snapshot-1-aa.db.zst", b"x".to_vec()).await;

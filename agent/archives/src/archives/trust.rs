@@ -7,11 +7,11 @@ use std::path::PathBuf;
 use lifeboat_crds::signing::{KnownKeys, SignatureState};
 use lifeboat_master::host::keys::{FoundKeys, HostKeysError, KeyDirectory, read_public_keys};
 
-/// Whose signatures are believed.
+/// The signing keys to trust.
 #[derive(Debug, clap::Args)]
 pub struct TrustArguments {
-    /// Public keys to trust besides this machine's: a PEM file, or a directory with *.pub files. May be given several
-    /// times.
+    /// Public keys to trust in addition to this machine's keys: a PEM file, or a directory with *.pub files. Can be
+    /// repeated.
     #[arg(long = "trust-keys", value_name = "DIR|FILE", env = "LIFEBOAT_TRUST_KEYS", value_delimiter = ',')]
     pub(super) trust_keys: Vec<PathBuf>,
     /// Directory of this machine's own signing keys, which are trusted.
@@ -60,9 +60,9 @@ pub fn describe_signature(state: &SignatureState) -> String {
     match state {
         SignatureState::Valid(key) => format!("signed by {key}, a key known on this machine"),
         SignatureState::Unknown(key) => {
-            format!("signed by {key}, a key not known on this machine: give its public key with --trust-keys")
+            format!("signed by {key}, a key not known on this machine: pass its public key with --trust-keys")
         }
-        SignatureState::Unsigned => "unsigned: nothing proves who wrote its manifest".to_owned(),
-        SignatureState::Invalid => "INVALID signature: its manifest was altered after it was written".to_owned(),
+        SignatureState::Unsigned => "unsigned: the author of its manifest.json cannot be verified".to_owned(),
+        SignatureState::Invalid => "INVALID signature: its manifest.json was altered after it was written".to_owned(),
     }
 }

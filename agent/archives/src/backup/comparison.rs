@@ -97,7 +97,7 @@ impl HashComparison {
                     return Some(ComparisonVerdict::Diverged { revision, members });
                 }
                 let words = format!(
-                    "the hashes {} differed once, and the comparison could not be repeated",
+                    "the hashes of the members {} differed once, and the comparison could not be repeated",
                     describe_hashes(&members)
                 );
                 is_last.then(|| ComparisonVerdict::NotCompared(TaskError::new(Reason::CompactionMoved, words)))

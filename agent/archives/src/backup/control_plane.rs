@@ -62,17 +62,18 @@ impl BackupRunner {
         recipients: Option<&AgeRecipients>,
     ) -> Result<ManifestControlPlane, TaskError> {
         let left_out = |reason, why: &dyn std::fmt::Display| {
-            TaskError::new(reason, format!("the masters' keys and settings are not in the backup: {why}"))
+            TaskError::new(reason, format!("the control plane's keys and settings are not in the backup: {why}"))
         };
         let host = self.host.clone();
         let master = on_thread("reading static pods", move || KubeadmMaster::read(&host)).await;
         let master = master.map_err(|error| left_out(Reason::HostFailed, &error))?;
         let master =
-            master.map_err(|words| left_out(Reason::NotSupported, &format!("{words}. Keep a copy yourself")))?;
-        let unencrypted = "they are only stored encrypted. Set spec.encryption.recipients of the location";
+            master.map_err(|words| left_out(Reason::NotSupported, &format!("{words}. Keep your own copy of them")))?;
+        let unencrypted = "they are included only in encrypted backups. To enable encryption, set \
+            spec.encryption.recipients of the location";
         let recipients = recipients.ok_or_else(|| left_out(Reason::EncryptionKeyMissing, &unencrypted))?;
         let root = self.host.root.clone();
-        let collected = on_thread("reading the master's files", move || {
+        let collected = on_thread("reading this node's files", move || {
             (collect_files(&master, &root, &kubelet_arguments(&root)), master)
         })
         .await;
@@ -117,8 +118,8 @@ impl BackupRunner {
         match tokio::time::timeout(API_DEADLINE, asking).await.ok().flatten() {
             Some(true) => Ok(Some("the API server accepts tokens of the service-account key")),
             Some(false) => Err(wrong(
-                "the API server does not know the service-account key on this master's disk, so tokens would be void \
-                 after a rebuild. Give all masters the same key, and restart their API servers",
+                "the API server does not use the service-account key on this node's disk, so existing tokens would be \
+                 invalid after a rebuild. Put the same key on all control-plane nodes, and restart their API servers",
             )),
             None => Ok(None),
         }
@@ -136,8 +137,9 @@ fn check_completeness(missing: &[String]) -> KeyCheck {
     let (named, more) = missing.split_at(missing.len().min(NAMED_FILES));
     let more = if more.is_empty() { String::new() } else { format!(" and {} more", more.len()) };
     let words = format!(
-        "the backup lacks {}{more}. Keep a copy yourself for a rebuild. If the master has a file and no cause is \
-         given, the agent cannot see it: add its directory to agent.host.directories in the chart's values",
+        "the backup does not include {}{more}. Keep your own copy for a rebuild. If a file exists on the node and is \
+         listed here without a cause, the agent cannot access it: add its directory to agent.host.directories in the \
+         chart's values",
         named.join(", ")
     );
     Err(TaskError::new(Reason::FilesMissing, words))
@@ -164,7 +166,7 @@ fn seal_what_fits(
         {
             excess = excess.saturating_sub(size);
             files.remove(&path);
-            missing.push(format!("{} (no room left in the backup)", path.display()));
+            missing.push(format!("{} (exceeds the size limit for files in a backup)", path.display()));
         }
     }
 }
@@ -181,9 +183,9 @@ fn check_external_keys(keys: &[String]) -> KeyCheck {
         return Ok(None);
     }
     let words = format!(
-        "the backup holds the other files, but not {}. If that is a link on the master, add the directory of its \
-         target to agent.host.directories in the chart's values. If the cluster has an external CA, `lifeboat \
-         rebuild` works only if you bring the key, with --pki DIR; if that is as you want it, silence the alert \
+        "the backup includes the other files, but not {}. If that file is a symbolic link on the node, add the \
+         directory of its target to agent.host.directories in the chart's values. If the cluster has an external CA, \
+         `lifeboat rebuild` works only if you provide the key with --pki DIR. If this is intended, silence the alert \
          LifeboatNotRebuildable for reason=NotSupported",
         keys.join(" or ")
     );
@@ -191,8 +193,8 @@ fn check_external_keys(keys: &[String]) -> KeyCheck {
 }
 
 async fn check_kubeadm_config(etcd: &MemberClient, registry: &str, keys: Option<&AtRestKeys>) -> KeyCheck {
-    let words = "the cluster has no ConfigMap kubeadm-config. Keep its ClusterConfiguration yourself, for `lifeboat \
-                 rebuild --kubeadm-config`";
+    let words = "the cluster has no ConfigMap kubeadm-config. Keep your own copy of the cluster's ClusterConfiguration \
+        for `lifeboat rebuild --kubeadm-config`";
     let Ok(found) = etcd.bounded(etcd.inner().get(format!("{registry}{KUBEADM_CONFIG}"), None)).await else {
         return Ok(None);
     };
@@ -209,13 +211,13 @@ async fn check_kubeadm_config(etcd: &MemberClient, registry: &str, keys: Option<
 fn check_cluster_configuration(text: Option<&str>) -> KeyCheck {
     let config: Value = text.and_then(|text| serde_norway::from_str(text).ok()).unwrap_or_default();
     if config["kind"] != "ClusterConfiguration" {
-        let message = "a rebuild could not read the ClusterConfiguration in the ConfigMap kubeadm-config: it is \
-                       invalid, or encrypted with a KMS. Keep a copy for `lifeboat rebuild --kubeadm-config`";
+        let message = "a rebuild would not be able to read the ClusterConfiguration in the ConfigMap kubeadm-config: \
+            it is invalid, or encrypted with a KMS. Keep a copy for `lifeboat rebuild --kubeadm-config`";
         return Err(TaskError::new(Reason::FilesMissing, message));
     }
     if config["etcd"]["external"].is_object() {
         let message = "kubeadm-config sets etcd.external, and `lifeboat rebuild` supports only an etcd that kubeadm \
-                       manages. Plan to set up the nodes yourself and to restore with --without-data";
+            manages. To replace lost nodes, you will need to set them up manually and restore with --without-data";
         return Err(TaskError::new(Reason::NotSupported, message));
     }
     Ok(None)
@@ -227,7 +229,7 @@ async fn check_secrets(etcd: &MemberClient, registry: &str, revision: i64, keys:
     let get = async |key: Vec<u8>, options| {
         let answer = etcd.bounded(etcd.inner().get(key, options)).await;
         let mut found = answer
-            .map_err(|error| wrong(format!("etcd gave no Secret to test the encryption keys with: {error}")))?
+            .map_err(|error| wrong(format!("could not read a Secret from etcd to test the encryption keys: {error}")))?
             .take_kvs();
         found.retain(|secret| secret.mod_revision() <= revision);
         found.sort_by_key(etcd_client::KeyValue::mod_revision);
@@ -244,8 +246,8 @@ async fn check_secrets(etcd: &MemberClient, registry: &str, revision: i64, keys:
             Err(DecryptError::Kms(_)) => Some("the encryption configuration names the KMS of the snapshot's Secrets"),
             Err(error @ DecryptError::NoKey(_)) => {
                 return Err(wrong(format!(
-                    "a Secret of the backup could not be read after a rebuild: {error}. Put that key back into the \
-                     file on all masters"
+                    "a Secret in the backup would be unreadable after a rebuild: {error}. Add that key back to the \
+                     encryption configuration file on all control-plane nodes"
                 )));
             }
         };
@@ -277,7 +279,13 @@ mod tests {
         assert_eq!(seal_within(1210).1, [""; 0]);
         let (sealed, missing) = seal_within(600);
         assert_eq!(sealed.as_deref(), Some(r#"["/audit", "/ca.key"]"#));
-        assert_eq!(missing, ["/geo (no room left in the backup)", "/map (no room left in the backup)"]);
+        assert_eq!(
+            missing,
+            [
+                "/geo (exceeds the size limit for files in a backup)",
+                "/map (exceeds the size limit for files in a backup)"
+            ]
+        );
         assert_eq!(seal_within(499).0, None);
     }
 

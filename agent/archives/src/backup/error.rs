@@ -23,7 +23,7 @@ pub enum BackupError {
     #[error("{0}")]
     Location(#[source] LocationError),
     /// The location may only be read.
-    #[error("location {0:?} is ReadOnly: back up to another, or set its spec.accessMode to ReadWrite")]
+    #[error("location {0:?} is ReadOnly: back up to another location, or set its spec.accessMode to ReadWrite")]
     ReadOnly(String),
     /// Others own the place, or whose it is cannot be found out.
     #[error(transparent)]
@@ -38,7 +38,7 @@ pub enum BackupError {
     #[error("{0}")]
     Settings(#[source] SettingsError),
     /// This host's files lead to no etcd.
-    #[error("this master's etcd cannot be reached: {0}")]
+    #[error("etcd on this node cannot be reached: {0}")]
     NoMember(String),
     /// The etcd here is not the cluster's.
     #[error("{0}")]
@@ -50,20 +50,21 @@ pub enum BackupError {
     #[error(transparent)]
     Transfer(#[from] TransferError),
     /// What was read from etcd's own file is no whole snapshot; what etcd sends may be one.
-    #[error("what was read from etcd's file is not sound: {0}")]
+    #[error("the data read from etcd's database file failed verification: {0}")]
     UnsoundFile(#[source] SnapshotError),
     /// The store failed at a small question.
     #[error(transparent)]
     Store(#[from] StoreError),
     /// The manifest cannot be written.
-    #[error("the manifest cannot be written: {0}")]
+    #[error("manifest.json cannot be written: {0}")]
     Document(#[from] DocumentError),
     /// The manifest that is there cannot be used.
     #[error(transparent)]
     Manifest(#[from] ManifestError),
     /// The archive was deleted while this attempt was cut off.
     #[error(
-        "this backup was deleted while the attempt ran (see {uri}), so the data that the attempt stored is deleted too"
+        "this backup was deleted while the attempt was running (see {uri}), so the data that the attempt uploaded is \
+         also deleted"
     )]
     GivenUp {
         /// The mark.
@@ -71,8 +72,8 @@ pub enum BackupError {
     },
     /// There is a manifest and no archive.
     #[error(
-        "{uri} is gone, although the manifest of this backup names it: check who deletes objects in the location, \
-         and make a new backup"
+        "{uri} is missing, although the manifest.json of this backup refers to it: check who deletes objects in the \
+         location, and create a new backup"
     )]
     DataMissing {
         /// The archive.
@@ -80,8 +81,8 @@ pub enum BackupError {
     },
     /// There is a manifest and another archive.
     #[error(
-        "{uri} has {found} bytes, the manifest of this backup says {expected}: check who has write access to the \
-         location; make a new backup"
+        "{uri} has {found} bytes, but the manifest.json of this backup specifies {expected}: check who has write \
+         access to the location, and create a new backup"
     )]
     DataDiffers {
         /// The archive.
@@ -93,15 +94,16 @@ pub enum BackupError {
     },
     /// The archive is not what was written.
     #[error(
-        "the archive that was read back from the store differs from what was uploaded, so it was not published: {0}"
+        "the archive that was read back from the store differs from what was uploaded, so the backup was not \
+         completed: {0}"
     )]
     ReadBack(#[source] ArchiveReadError),
     /// The members hold different data.
     #[error(
-        "etcd's members hold different data at revision {revision}: {words}. No backup is made until it is clear \
-         which data is right. Compare `etcdctl endpoint hashkv --cluster`, find out which members are right, and \
-         re-initialise the others, one at a time (`lifeboat etcd reinitialize` on their masters, or `etcdctl member \
-         remove`, then add)",
+        "the etcd members have different data at revision {revision}: {words}. No backup is created until it is clear \
+         which data is correct. Use `etcdctl endpoint hashkv --cluster` to find out which members are correct. Then \
+         repair the other members one at a time: run `lifeboat member repair` on their nodes, or use `etcdctl member \
+         remove` and `etcdctl member add`",
         revision = .diverged.revision
     )]
     Diverged {
@@ -111,15 +113,17 @@ pub enum BackupError {
     },
     /// The snapshot is not what its member holds.
     #[error(
-        "the snapshot from etcd member {member} did not match that member's own hash of its keys, twice: check the \
-         disk and memory of its master"
+        "the snapshot from etcd member {member} did not match that member's own hash of its keys in two comparisons: \
+         check the disk and memory of its node"
     )]
     StreamDiffers { member: String },
     /// The time was up before etcd was read.
-    #[error("this attempt timed out before etcd could be read: the API server, the store or etcd did not answer")]
+    #[error("this attempt timed out before etcd could be read: the API server, the store or etcd did not respond")]
     Late,
     /// A thread ended in a panic.
-    #[error("a thread of the agent died while {0}: see the agent's log; this is a bug in Lifeboat, please report it")]
+    #[error(
+        "a thread of the agent crashed while {0}: see the agent's log. This is a bug in Lifeboat; please report it"
+    )]
     Died(&'static str),
     /// The agent was stopped or the object went away under it.
     #[error("the attempt was interrupted")]

@@ -52,7 +52,7 @@ pub async fn compare_members(question: &ComparisonRequest<'_>, hash_kv: HashKv) 
         biased;
         () = bounds.cancel.cancelled() => not_compared("the attempt was interrupted"),
         verdict = tokio::time::timeout_at(bounds.until(), comparing) => {
-            verdict.unwrap_or_else(|_| not_compared("the members did not answer before this attempt timed out"))
+            verdict.unwrap_or_else(|_| not_compared("the members did not respond before this attempt timed out"))
         }
     }
 }
@@ -107,7 +107,7 @@ where
                 break;
             }
         }
-        tracing::debug!(?round, "members were asked for their hashes");
+        tracing::debug!(?round, "requested the hashes of the members");
         if let Some(verdict) = comparison.judge(&round, others) {
             return verdict;
         }

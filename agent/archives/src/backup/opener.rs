@@ -50,7 +50,8 @@ impl BackupLocationOpener {
                 Err(error) => {
                     tracing::warn!(
                         %error,
-                        "the EtcdMembers could not be listed; the next probe adds the other masters to owner.json"
+                        "the EtcdMembers could not be listed; the next probe adds the other control-plane nodes to \
+                         owner.json"
                     );
                     Vec::new()
                 }

@@ -67,8 +67,10 @@ pub async fn prove_content(
     let ContentCheck::Unverified { reason } = proof.content else { return Ok(proof) };
     let UnpublishedArchive { store, key, manifest, progress, reading } = archive;
     if !manifest.archive.recipients.is_empty() {
-        let words =
-            format!("{reason}, and an encrypted archive cannot be read back on a master, which has no private key");
+        let words = format!(
+            "{reason}, and an encrypted backup cannot be read back for verification, because the node has no private \
+             key"
+        );
         return Ok(proof.short(Reason::VerificationFailed, words));
     }
     let read = async {
@@ -83,15 +85,15 @@ pub async fn prove_content(
         Ok(Ok(CheckedSnapshot { content: content @ ContentCheck::Verified(_), size: _, file_sha256: _ })) => {
             Ok(BackupProof { level: VerificationLevel::Content, content, shortfall: None, agreeing: Vec::new() })
         }
-        Ok(Ok(CheckedSnapshot { content: ContentCheck::Unverified { reason }, size: _, file_sha256: _ })) => {
-            Ok(proof.short(Reason::VerificationFailed, format!("{reason}, also when it was read back")))
-        }
+        Ok(Ok(CheckedSnapshot { content: ContentCheck::Unverified { reason }, size: _, file_sha256: _ })) => Ok(proof
+            .short(Reason::VerificationFailed, format!("{reason}, even when the backup was read back from the store"))),
         // It lies in the store as it was sent, so far as the store's own checksums tell.
-        Ok(Err(error @ (ArchiveReadError::Store(_) | ArchiveReadError::Stopped))) => {
-            Ok(proof.short(Reason::VerificationFailed, format!("{reason}, and it could not be read back: {error}")))
-        }
+        Ok(Err(error @ (ArchiveReadError::Store(_) | ArchiveReadError::Stopped))) => Ok(proof.short(
+            Reason::VerificationFailed,
+            format!("{reason}, and the backup could not be read back for verification: {error}"),
+        )),
         Err(_elapsed) => {
-            let words = format!("{reason}, and there was no time left to read it back");
+            let words = format!("{reason}, and there was no time left to read the backup back for verification");
             Ok(proof.short(Reason::DeadlineExceeded, words))
         }
         Ok(Err(

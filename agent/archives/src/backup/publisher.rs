@@ -76,7 +76,7 @@ impl<'s> BackupPublisher<'s> {
     pub async fn adopt(&self) -> Result<Option<Manifest>, BackupError> {
         let Some(manifest) = self.fetch_manifest().await? else { return Ok(None) };
         let key = self.data_key(&manifest.data)?;
-        let head = self.ask("looking at the archive", || self.store.head(&key)).await;
+        let head = self.ask("checking the archive", || self.store.head(&key)).await;
         let uri = self.store.uri(&key);
         match head {
             Ok(meta) if i64::try_from(meta.size) == Ok(manifest.archive.size_bytes) => Ok(Some(manifest)),
@@ -111,7 +111,7 @@ impl<'s> BackupPublisher<'s> {
         }
         let doubt = UncertainWrite::default();
         let created = || doubt.note(create_once(self.store.as_ref(), &key, bytes.clone()));
-        match self.ask("writing the manifest", created).await {
+        match self.ask("writing manifest.json", created).await {
             Ok(CreateOutcome::Created(_) | CreateOutcome::AlreadySame) | Err(StoreError::AlreadyExists { .. }) => {}
             Err(error) => return Err(self.unpublished(&manifest, error, &doubt).await),
         }
@@ -121,7 +121,7 @@ impl<'s> BackupPublisher<'s> {
             tracing::info!(
                 backup = %self.backup,
                 attempt = published.attempt,
-                "another attempt published this backup first"
+                "another attempt completed this backup first"
             );
         }
         // Their manifest can never be created any more.
@@ -143,7 +143,7 @@ impl<'s> BackupPublisher<'s> {
             tracing::warn!(
                 backup = %self.backup,
                 %data,
-                "uploaded data that has no manifest could not be removed from the store"
+                "uploaded data that has no manifest.json could not be removed from the store"
             );
         }
     }
@@ -152,7 +152,7 @@ impl<'s> BackupPublisher<'s> {
     /// must not bring it back.
     async fn refuse_given_up(&self) -> Result<(), BackupError> {
         let mark = key(layout::expired(self.cluster, self.backup))?;
-        match self.ask("looking for a deletion", || self.store.head(&mark)).await {
+        match self.ask("checking for a deletion record", || self.store.head(&mark)).await {
             Ok(_) => {}
             Err(StoreError::NotFound { .. }) => return Ok(()),
             Err(error) => return Err(error.into()),
@@ -175,7 +175,7 @@ impl<'s> BackupPublisher<'s> {
     ) -> Result<Manifest, BackupError> {
         let doubt = UncertainWrite::default();
         let put = || doubt.note(self.store.put(key, bytes.clone(), PutMode::Overwrite));
-        if let Err(error) = self.ask("writing the manifest", put).await {
+        if let Err(error) = self.ask("writing manifest.json", put).await {
             return Err(self.unpublished(manifest, error, &doubt).await);
         }
         self.adopt().await?.ok_or_else(|| self.vanished(key))
@@ -190,7 +190,7 @@ impl<'s> BackupPublisher<'s> {
             tracing::warn!(
                 backup = %self.backup,
                 %error,
-                "uploaded data that has no manifest could not be removed from the store"
+                "uploaded data that has no manifest.json could not be removed from the store"
             );
         }
         error.into()
@@ -200,7 +200,7 @@ impl<'s> BackupPublisher<'s> {
     /// directory is synced.
     async fn remove_unpublished(&self, manifest: &Manifest) -> Result<(), BackupError> {
         let (key, data) = (self.manifest_key()?, self.data_key(&manifest.data)?);
-        match self.ask("looking for the manifest", || self.store.head(&key)).await {
+        match self.ask("checking for manifest.json", || self.store.head(&key)).await {
             Ok(_) => Ok(()),
             Err(StoreError::NotFound { .. }) => Ok(self.ask("removing the data", || self.store.delete(&data)).await?),
             Err(error) => Err(error.into()),
@@ -218,8 +218,8 @@ impl<'s> BackupPublisher<'s> {
             None => {
                 tracing::error!(
                     backup = %self.backup,
-                    "the manifest is written UNSIGNED, because this master has never read the signing key from \
-                     Secret {}: check that the operator runs and holds its lease",
+                    "the backup is UNSIGNED, because this node has never read the signing key from Secret {}: check \
+                     that the operator is running and holds its lease",
                     lifeboat_crds::signing::INSTALLATION_SECRET
                 );
                 Ok(SealedManifest::unsigned(manifest))
@@ -238,7 +238,7 @@ impl<'s> BackupPublisher<'s> {
             Err(error) => return Err(error.into()),
         };
         if let SignatureState::Unknown(key) = signature {
-            tracing::warn!(%backup, %key, "the manifest is signed by a key that this master does not know");
+            tracing::warn!(%backup, %key, "the backup is signed by a key that this node does not know");
         }
         Ok(Some(manifest))
     }
@@ -253,7 +253,7 @@ impl<'s> BackupPublisher<'s> {
         let words = match tokio::time::timeout(SMALL_PATIENCE, clearing).await {
             Ok(Ok(())) => return,
             Ok(Err(error)) => error.to_string(),
-            Err(_elapsed) => format!("not done within {} s", SMALL_PATIENCE.as_secs()),
+            Err(_elapsed) => format!("did not finish within {} s", SMALL_PATIENCE.as_secs()),
         };
         tracing::warn!(
             backup = %self.backup,

@@ -46,7 +46,7 @@ async fn fetch_hold(
             let record = match file.fetch().await {
                 // Without an API this may be the last chance for a backup, or for a restore.
                 Err(error @ SettingsError::Damaged { .. }) => {
-                    tracing::warn!(%error, "the backup is encrypted as the location's file says");
+                    tracing::warn!(%error, "using the encryption settings of the location file for this backup");
                     None
                 }
                 fetched => fetched?,

@@ -50,6 +50,6 @@ pub(super) async fn fetch_object_counts(
         Ok(Err(error)) => error.to_string(),
         Err(_late) => "counting took too long".to_owned(),
     };
-    tracing::warn!(error, "the manifest will lack the counts of objects");
+    tracing::warn!(error, "the object counts will be missing from manifest.json");
     None
 }

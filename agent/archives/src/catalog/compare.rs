@@ -104,14 +104,14 @@ pub fn judge_archive(listed: &ListedBackup, manifest: &Manifest, archive: Option
     match listed.size_of(&manifest.data) {
         None => return ArchiveCondition::Missing,
         Some(found) if i64::try_from(found) != Ok(expected) => {
-            let words = format!("{} has {found} bytes, the manifest says {expected}", manifest.data);
+            let words = format!("{} has {found} bytes, but manifest.json specifies {expected}", manifest.data);
             return ArchiveCondition::Corrupt(words);
         }
         Some(_) => {}
     }
     let Some(archive) = archive else { return ArchiveCondition::Sound };
     if archive.stored != expected || archive.sha256 != fingerprint_of(&manifest.snapshot.sha256) {
-        let words = "the manifest describes a different snapshot than this EtcdBackup";
+        let words = "manifest.json describes a different snapshot than this EtcdBackup";
         return ArchiveCondition::Corrupt(words.to_owned());
     }
     ArchiveCondition::Sound

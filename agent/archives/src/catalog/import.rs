@@ -95,7 +95,10 @@ impl RecordImporter {
                 NameHolder::Other => {}
             }
         }
-        Ok(ImportOutcome::Refused(format!("the names {} and {id} are taken by other backups", manifest.object.name)))
+        Ok(ImportOutcome::Refused(format!(
+            "the names {} and {id} are already used by other backups",
+            manifest.object.name
+        )))
     }
 
     async fn create(&self, manifest: &Manifest, name: &str) -> Result<RecordCreation, CatalogError> {
@@ -112,7 +115,7 @@ impl RecordImporter {
                 Err(CatalogError::Api { doing: "creating an EtcdBackup", words: describe_api_error(&error) })
             }
             Err(_elapsed) => {
-                Err(CatalogError::Api { doing: "creating an EtcdBackup", words: "no answer in time".to_owned() })
+                Err(CatalogError::Api { doing: "creating an EtcdBackup", words: "the request timed out".to_owned() })
             }
         }
     }
@@ -162,7 +165,10 @@ impl RecordImporter {
             // Deleted in this moment, or filled in by somebody else.
             Ok(ReportOutcome::Gone) => Ok(ImportOutcome::Known),
             Ok(ReportOutcome::NotOurs(words)) => Ok(ImportOutcome::Refused(words)),
-            Err(error) => Err(CatalogError::Api { doing: "filling in an EtcdBackup", words: error.to_string() }),
+            Err(error) => Err(CatalogError::Api {
+                doing: "updating the status of an imported EtcdBackup",
+                words: error.to_string(),
+            }),
         }
     }
 }

@@ -100,10 +100,10 @@ impl CatalogListing {
         let mut whole = Vec::new();
         while let Some(request) = &self.request {
             let question = || self.store.list(request);
-            let page = retry("listing archives", RetryPolicy::until(PATIENCE), &self.cancel, question).await?;
+            let page = retry("listing backups", RetryPolicy::until(PATIENCE), &self.cancel, question).await?;
             let next = page.next.map(|next| ListRequest { cursor: Some(next), ..request.clone() });
             for _ in 0..page.foreign {
-                self.foreign.add("(a name that Lifeboat never gives to an object)".to_owned());
+                self.foreign.add("(an object with a name that Lifeboat does not use)".to_owned());
             }
             for object in page.objects {
                 whole.extend(self.see(object));

@@ -238,7 +238,7 @@ impl<'p> CatalogRun<'p> {
             return Ok(ArchiveAbsence::None);
         }
         let key = ObjectKey::parse(layout::manifest(self.cluster, &record.id)).map_err(StoreError::from)?;
-        let head = ask_store("looking at a manifest", RetryPolicy::until(STORE_PATIENCE), self.cancel, || {
+        let head = ask_store("checking for manifest.json", RetryPolicy::until(STORE_PATIENCE), self.cancel, || {
             self.store.head(&key)
         });
         match head.await {
@@ -254,7 +254,8 @@ impl<'p> CatalogRun<'p> {
         let policy = || RetryPolicy::until(STORE_PATIENCE);
         let prefix = format!("{}{id}/", layout::backups_prefix(self.cluster));
         let request = ListRequest::under(prefix);
-        let left = ask_store("listing what is left of an archive", policy(), self.cancel, || self.store.list(&request));
+        let left =
+            ask_store("listing the remaining files of a backup", policy(), self.cancel, || self.store.list(&request));
         let key = ObjectKey::parse(layout::expired(self.cluster, id)).map_err(StoreError::from)?;
         if left.await?.objects.iter().map(|object| &object.key).ne([&key]) {
             return Ok(ArchiveAbsence::Lost);
@@ -268,7 +269,7 @@ impl<'p> CatalogRun<'p> {
             // That it is there says enough.
             Err(error @ StoreError::NotSupported { .. }) => {
                 return Ok(ArchiveAbsence::Deleted(
-                    format!("by somebody ({error})").chars().take(MOST_WORDS).collect(),
+                    format!("by an unknown user or schedule ({error})").chars().take(MOST_WORDS).collect(),
                 ));
             }
             Err(error) => return Err(error.into()),
@@ -364,7 +365,9 @@ impl<'p> CatalogRun<'p> {
         };
         let words = match judge_archive(listed, &manifest, None) {
             ArchiveCondition::Sound => None,
-            ArchiveCondition::Missing => Some(format!("{}, which its manifest names, is gone", manifest.data)),
+            ArchiveCondition::Missing => {
+                Some(format!("{} is missing, although manifest.json refers to it", manifest.data))
+            }
             ArchiveCondition::Corrupt(words) => Some(words),
         };
         if let Some(words) = words {

@@ -340,7 +340,7 @@ async fn what_is_gone_altered_or_back_is_told_once() {
     assert_eq!(report.missing, [id(1), id(2)]);
     let corrupt: Vec<&str> = report.corrupt.iter().map(|altered| altered.backup_id.as_str()).collect();
     assert_eq!(corrupt, [id(3), id(4)]);
-    assert!(report.corrupt[0].message.contains("has 5 bytes, the manifest says 9"), "{:?}", report.corrupt);
+    assert!(report.corrupt[0].message.contains("has 5 bytes, but manifest.json specifies 9"), "{:?}", report.corrupt);
     assert!(report.recovered.is_empty() && report.imported == 0);
     // The operator says so.
     for (name, reason) in
@@ -578,7 +578,7 @@ async fn what_cannot_be_shown_is_told_and_left_alone() {
     let report = bed.pass_at(late).await;
     assert_eq!(report.orphans, 2, "{report:?}");
     let words: Vec<&str> = report.unreadable_examples.iter().map(|altered| altered.message.as_str()).collect();
-    assert!(words.iter().any(|words| words.contains("is gone")), "{words:?}");
+    assert!(words.iter().any(|words| words.contains("is missing")), "{words:?}");
     assert!(words.iter().any(|words| words.contains("newer version of lifeboat")), "{words:?}");
     assert_eq!(bed.api.writes(), Vec::<String>::new());
 }

@@ -175,7 +175,7 @@ pub async fn call_api<T>(
         Ok(Ok(answer)) => Ok(answer),
         Ok(Err(error)) => Err(CatalogError::Api { doing, words: describe_api_error(&error) }),
         Err(_elapsed) => {
-            Err(CatalogError::Api { doing, words: format!("no answer within {} s", API_DEADLINE.as_secs()) })
+            Err(CatalogError::Api { doing, words: format!("no response within {} s", API_DEADLINE.as_secs()) })
         }
     }
 }

@@ -116,7 +116,7 @@ impl RemnantSweeper<'_> {
         let marks = marks.into_iter().map(|(listed, _)| listed.id.clone()).collect();
         match remove_marks(self.store.as_ref(), self.cluster, marks).await {
             Ok(count) => swept.removed += count,
-            Err(error) => tracing::warn!(%error, "old deletion records were not removed"),
+            Err(error) => tracing::warn!(%error, "old deletion records could not be removed"),
         }
         for (listed, remnant) in rest {
             let place = self.place(&listed.id);

@@ -178,8 +178,9 @@ impl<'a> LocationBucket<'a> {
     ) -> Result<Arc<dyn ObjectStore>, StoreError> {
         check_spec(self)?;
         let ca_bundle_pem = ca.map(String::into_bytes);
-        let other =
-            || StoreError::InvalidConfiguration { words: "these keys are for another kind of store".to_owned() };
+        let other = || StoreError::InvalidConfiguration {
+            words: "these credentials are for a different type of store".to_owned(),
+        };
         Ok(match (self, keys) {
             (Self::S3(s3), None) => Arc::new(S3Store::connect(s3_config(s3, None, ca_bundle_pem)).await?),
             (Self::S3(s3), Some(BucketKeys::S3(keys))) => {

@@ -34,9 +34,9 @@ const FRESH: SignedDuration = SignedDuration::from_secs(90);
 const OLD: SignedDuration = SignedDuration::from_hours(24);
 
 /// What to do about an `owner.json` that cannot be read: a take-over does not replace what it has not read.
-const WAY_OUT: &str = "Nothing is written or deleted here until it is readable or gone: bring an older version of it \
-    back; or, where no other cluster writes to this prefix, remove it, and the next probe, within minutes, makes it \
-    anew";
+const WAY_OUT: &str = "Nothing is written to or deleted from this location until the file is readable or removed. \
+    Restore an older version of the file. Or, if no other cluster writes to this prefix, remove it, and the next probe \
+    will re-create it within minutes";
 
 /// Why nothing may be written here.
 #[derive(Debug, thiserror::Error)]
@@ -56,7 +56,7 @@ pub enum OwnershipError {
     #[error("{0}. {WAY_OUT}")]
     Damaged(StoreError),
     /// Nobody owns it yet.
-    #[error("{uri} is not there yet: the next probe of the location makes it")]
+    #[error("{uri} does not exist yet: the next probe of the location will create it")]
     Unclaimed {
         /// Which object.
         uri: String,
@@ -105,11 +105,10 @@ impl fmt::Display for ForeignOwner {
         if let Some(undo) = undo.as_ref().filter(|_| *is_replaced) {
             return write!(
                 f,
-                "{uri} says that this control plane was rebuilt on other machines, and this master is one of the old \
-                 ones, so it makes no backups here. If the rebuild was a drill or a mistake, switch the rebuilt \
-                 machines off and annotate this location with {annotation}={undo} to take it back. Otherwise switch \
-                 this master off. Before the machine is used again, remove /var/lib/lifeboat on it and run \
-                 {WIPE_MASTER}."
+                "{uri} shows that this control plane was rebuilt on other machines. This node is one of the old nodes, \
+                 so it does not write backups to this location. If the rebuild was a drill or a mistake, shut down the \
+                 rebuilt machines and annotate this location with {annotation}={undo} to reclaim it. Otherwise, shut \
+                 down this node. Before you reuse this machine, remove /var/lib/lifeboat on it and run {WIPE_MASTER}."
             );
         }
         let short = |id: &str| id.chars().take(8).collect::<String>();
@@ -120,14 +119,19 @@ impl fmt::Display for ForeignOwner {
         let (names, me) = (names.join(", "), short(me.as_str()));
         write!(
             f,
-            "{uri} says that these archives belong to the hosts {names}, and this master is {me}: either its cluster \
-             was restored from another's backup, or the masters were rebuilt. Nothing is written or deleted here. \
-             Give this cluster a prefix of its own; or, to take this one over, annotate this location with \
-             {annotation}={cluster}: the other hosts can then no longer back up here."
+            "{uri} shows that these backups belong to the hosts {names}, but this node's host ID is {me}. Either this \
+             cluster was restored from another cluster's backup, or its control-plane nodes were rebuilt. Nothing is \
+             written to or deleted from this location. Give this cluster a prefix of its own. Or, to take over this \
+             prefix, annotate this location with {annotation}={cluster}: the other hosts can then no longer back up to \
+             it."
         )?;
         match asked {
             Some(asked) => {
-                write!(f, " The annotation {annotation} says {asked:?}, which is not the UID of kube-system.")
+                write!(
+                    f,
+                    " The annotation {annotation} is set to {asked:?}, which is not the UID of the kube-system \
+                     namespace."
+                )
             }
             None => Ok(()),
         }

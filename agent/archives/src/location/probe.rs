@@ -54,8 +54,10 @@ impl LocationProber {
             Ok(Ok(())) => {}
             Ok(Err(error)) => result.error = Some(TaskError::new(error.reason(), error.to_string())),
             Err(_elapsed) => {
-                let words =
-                    format!("the store did not answer all requests of the probe within {} s", PROBE_LIMIT.as_secs());
+                let words = format!(
+                    "the store did not respond to all requests of the probe within {} s",
+                    PROBE_LIMIT.as_secs()
+                );
                 result.error = Some(TaskError::new(Reason::LocationUnavailable, words));
             }
         }
@@ -100,7 +102,7 @@ impl LocationProber {
             Err(error) => {
                 tracing::warn!(
                     %error,
-                    "the EtcdMembers could not be listed, so new masters are not added to owner.json"
+                    "the EtcdMembers could not be listed, so new control-plane nodes are not added to owner.json"
                 );
                 Vec::new()
             }
@@ -156,7 +158,7 @@ async fn try_writing(store: &dyn ObjectStore, host: &HostId, is_thorough: bool) 
     match store.begin_upload(&key).await {
         Ok(upload) => {
             if let Err(error) = upload.abort().await {
-                tracing::debug!(%error, "a test upload could not be aborted; it is left to lifecycle rules");
+                tracing::debug!(%error, "a test upload could not be aborted; a lifecycle rule can remove it");
             }
         }
         // That is for the next backup to say: there may be room by then.

@@ -12,7 +12,9 @@ pub fn check_spec(location: &LocationBucket<'_>) -> Result<(), StoreError> {
     if let LocationBucket::S3(S3Location { region: Some(region), .. }) = location
         && region.contains(|c: char| !c.is_ascii_graphic())
     {
-        return refuse(format!("spec.s3.region {region:?} is not a region: write its code, such as eu-central-1"));
+        return refuse(format!(
+            "spec.s3.region {region:?} is not a valid region: use the region code, such as eu-central-1"
+        ));
     }
     // One with a password or a signature is refused later, without repeating it.
     let Some(endpoint) = location.endpoint().filter(|endpoint| !endpoint.contains(['@', '?'])) else { return Ok(()) };

@@ -48,7 +48,9 @@ fn words(alarms: &[ManifestAlarm], name_of: impl Fn(&str) -> Option<String>, sou
     if !corrupt.is_empty() {
         let named: Option<Vec<String>> = corrupt.into_iter().collect();
         words.push(match (named, source) {
-            (None, _) => "CORRUPT for all members, as etcd could not tell whose data is right".to_owned(),
+            (None, _) => {
+                "CORRUPT for all members, because etcd could not determine which member has the correct data".to_owned()
+            }
             (Some(named), Some(source)) if named.iter().any(|name| name == source) => {
                 format!(
                     "CORRUPT for {}, and the snapshot was taken from {source}: its data may be wrong",
@@ -70,7 +72,7 @@ fn words(alarms: &[ManifestAlarm], name_of: impl Fn(&str) -> Option<String>, sou
         });
     }
     if alarms.iter().any(|alarm| alarm.kind == "NOSPACE") {
-        words.push("NOSPACE, as the database was full".to_owned());
+        words.push("NOSPACE, because the database was full".to_owned());
     }
     let words = words.join("; ");
     (!words.is_empty()).then(|| format!("etcd had raised alarms when this snapshot was taken: {words}"))
@@ -106,7 +108,7 @@ mod tests {
             ),
             (json!([{"kind": "CORRUPT", "memberId": "0c"}]), "CORRUPT for 0c;"),
             (json!([{"kind": "CORRUPT", "memberId": "0b"}, {"kind": "CORRUPT"}]), "all members"),
-            (json!([{"kind": "NOSPACE", "memberId": "0a"}]), "NOSPACE, as the database was full"),
+            (json!([{"kind": "NOSPACE", "memberId": "0a"}]), "NOSPACE, because the database was full"),
         ] {
             let manifest = manifest(alarms);
             let words = alarm_warning(&manifest).unwrap();

@@ -72,7 +72,7 @@ async fn outcome_of(outcome: &mut oneshot::Receiver<io::Result<()>>) -> io::Resu
 }
 
 fn ended() -> io::Error {
-    io::Error::other("writing ended unexpectedly")
+    io::Error::other("writing stopped unexpectedly")
 }
 
 /// Blocking, for as long as the disk takes for a slice.
