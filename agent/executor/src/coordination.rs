@@ -48,7 +48,7 @@ pub enum CoordinationError {
     #[error(transparent)]
     Store(#[from] StoreError),
     /// It did not answer in time.
-    #[error("{store} did not answer within {} s", .within.as_secs())]
+    #[error("{store} did not respond within {} s", .within.as_secs())]
     Slow {
         /// The store, as it describes itself.
         store: String,
@@ -157,7 +157,7 @@ impl CoordinationStore {
                         marks.take_in(claim, || self.heard.hear(&node, counter, now));
                     }
                 }
-                Err(error) => ignored.push(format!("mark {} of {node}: {error}", step.as_str())),
+                Err(error) => ignored.push(format!("progress mark {} of node {node}: {error}", step.as_str())),
             }
         }
         let (decision, decided) = match decision.map(|bytes| self.open_decision(&bytes)) {

@@ -37,16 +37,16 @@ pub enum RestoreDirectoryError {
     #[error(transparent)]
     Write(#[from] FileWriteError),
     /// It is there already: a restore runs once.
-    #[error("{path} is there already: this restore has run on this master before", path = .0.display())]
+    #[error("{path} already exists: this restore has already run on this node", path = .0.display())]
     Exists(PathBuf),
     /// The sealed order cannot be read.
     #[error("{path}: {source}", path = .path.display())]
     BadOrder { path: PathBuf, source: DocumentError },
     /// The key is not the order's.
-    #[error("{path} is not the key that belongs to the order in the same directory: {source}", path = .path.display())]
+    #[error("{path} is not the key of the restore request in the same directory: {source}", path = .path.display())]
     OtherKey { path: PathBuf, source: MacError },
     /// The key is no key.
-    #[error("{path} does not hold a restore key (64 hex digits)", path = .0.display())]
+    #[error("{path} does not contain a restore key (64 hex digits)", path = .0.display())]
     NotAKey(PathBuf),
     /// The node takes no part.
     #[error(transparent)]
@@ -227,7 +227,7 @@ fn make(lifeboat: &Path, id: &RestoreId, order: &[u8], key: &RestoreKey) -> Resu
     crashsafe::remove_tree(&making.root)?;
     crashsafe::make_directory(lifeboat, 0o700)?;
     // Root's own, and so the key: etcd's user must not be able to forge a decision.
-    DirBuilder::new().mode(0o700).create(&making.root).map_err(DataVolumeError::disk("made", &making.root))?;
+    DirBuilder::new().mode(0o700).create(&making.root).map_err(DataVolumeError::disk("created", &making.root))?;
     crashsafe::replace_file(&making.order(), order, PRIVATE)?;
     crashsafe::replace_file(&making.key(), Zeroizing::new(hex::encode(key.as_bytes())).as_bytes(), PRIVATE)?;
     Ok(making.root)

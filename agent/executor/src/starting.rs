@@ -54,8 +54,8 @@ pub enum RestoreStartError {
     Document(#[from] MacError),
     /// The store does not keep what it was given.
     #[error(
-        "the store does not return what was just written to it, so the masters cannot coordinate a restore there: use \
-         another location"
+        "the store does not return what was just written to it, so the control-plane nodes cannot use it to coordinate \
+         a restore: use another location"
     )]
     Unreliable,
 }
@@ -135,7 +135,7 @@ async fn roll_back(store: &Arc<dyn ObjectStore>, deserted: &ProvenSlot, next: &O
     };
     let board =
         CoordinationStore::new(Arc::clone(store), (order.clone(), digest.clone()), key.clone(), &member.node_name);
-    let message = format!("its members are gone for good, as the order of restore {} says", next.restore_id);
+    let message = format!("restore {} declared all members of this restore as permanently lost", next.restore_id);
     let written = board.propose(RestoreVerdict::Rollback, Reason::Cancelled, message).await;
     Ok(written.map_err(SlotError::from)?)
 }

@@ -53,13 +53,13 @@ pub struct JournalSummary {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum JournalSummaryError {
     #[error(
-        "the journal does not begin with the order that this master accepted: do not continue the restore on this \
-         master; see \"Damage\" in docs/restore-protocol.md"
+        "the journal does not begin with the restore request that this node accepted. Do not continue the restore on \
+         this node; see \"Damage\" in docs/restore-protocol.md"
     )]
     NotSealed,
     #[error(
-        "the journal is of another restore or order than the order.json in its directory: do not continue the restore \
-         on this master; see \"Damage\" in docs/restore-protocol.md"
+        "the journal and the order.json in its directory belong to different restore requests. Do not continue the \
+         restore on this node; see \"Damage\" in docs/restore-protocol.md"
     )]
     OtherOrder,
 }

@@ -55,12 +55,13 @@ fn refusals_name_the_arithmetic() {
     };
     let own = listed(OLD, false);
     let words = refused(own, &[HEALTHY, SICK]);
-    assert_eq!(words, "1 of the 2 other voters are healthy; 2 are needed for a quorum of 3 voters");
-    assert!(refused(own, &[HEALTHY]).contains("a cluster of one or two can never do this"));
+    assert_eq!(words, "1 of the 2 other voting members are healthy, but 2 are needed for quorum in a cluster of 3");
+    assert!(refused(own, &[HEALTHY]).contains("a cluster of one or two members always loses quorum"));
     assert!(refused(own, &[]).contains("restore it from a backup"));
-    assert!(refused(own, &[HEALTHY, HEALTHY, SICK, SICK]).contains("3 are needed for a quorum of 5"));
+    assert!(refused(own, &[HEALTHY, HEALTHY, SICK, SICK]).contains("3 are needed for quorum in a cluster of 5"));
     assert!(
-        refused(own, &[HEALTHY, HEALTHY, PeerHealth { learner: true, ..HEALTHY }]).contains("one change at a time")
+        refused(own, &[HEALTHY, HEALTHY, PeerHealth { learner: true, ..HEALTHY }])
+            .contains("one membership change at a time")
     );
     assert!(refused(own, &[HEALTHY, PeerHealth { started: false, ..HEALTHY }]).contains("never started"));
     let silent = ObservedMemberRun {

@@ -125,46 +125,49 @@ impl fmt::Display for WaitReason {
             Self::Prepared(seats) => {
                 write!(f, "control plane stopped; waiting for {seats} to put the restored data in place")
             }
-            Self::Etcd => f.write_str("waiting for the restored etcd on this master to answer"),
-            Self::Served(seats) => write!(f, "waiting for the restored etcd on {seats} to answer"),
+            Self::Etcd => f.write_str("waiting for the restored etcd on this node to respond"),
+            Self::Served(seats) => write!(f, "waiting for the restored etcd on {seats} to respond"),
             Self::Verified(seats) => {
-                write!(f, "restored data verified on this master; waiting for {seats} to verify theirs")
+                write!(f, "restored data verified on this node; waiting for {seats} to verify theirs")
             }
-            Self::Store => f.write_str("the store does not answer; if it stays unreachable, the old data is put back"),
+            Self::Store => {
+                f.write_str("the store is not responding; if it stays unreachable, the restore is rolled back")
+            }
             Self::Doubt => f.write_str(
-                "IN DOUBT: this master has verified the restored data, but the store does not answer, so it cannot \
-                 learn whether to commit or roll back. The restored etcd runs without an API server. Bring the store \
-                 back, or run: lifeboat restore decide",
+                "IN DOUBT: this node has verified the restored data, but the store is not responding, so the node \
+                 cannot find out whether to commit or roll back. The restored etcd is running without an API server. \
+                 Make the store reachable again, or run: lifeboat restore decide",
             ),
             Self::Refused => f.write_str(
-                "IN DOUBT: the store can be read but refuses the write of the decision to commit or roll back. The \
-                 restored etcd runs without an API server. Allow Lifeboat's credentials to create objects below \
-                 restores/ again, or run: lifeboat restore decide",
+                "IN DOUBT: the decision to commit or roll back cannot be saved, because the store allows reads but \
+                 refuses the write. The restored etcd is running without an API server. Allow Lifeboat's credentials \
+                 to create objects under restores/ again, or run: lifeboat restore decide",
             ),
             Self::Shown => {
                 f.write_str("the decision to commit or roll back is known; waiting for the store to confirm it")
             }
-            Self::Whole => f.write_str("the control plane was started; waiting until all its components run"),
+            Self::Whole => f.write_str("the control plane was started; waiting until all its components are running"),
             Self::Owes => f.write_str(
-                "finished on this master, but the store does not accept writes, so the other masters cannot learn \
-                 that yet. Keep this service running",
+                "the restore has finished on this node, but the other nodes cannot be informed yet because the store \
+                 does not accept writes. Keep this service running",
             ),
             Self::Order => f.write_str(
                 "the restore's order.json in the store is missing or was replaced; the restore can neither commit nor \
-                 roll back until the original is put back",
+                 roll back until you put the original file back",
             ),
             Self::ForgedDecision => f.write_str(
-                "decision.json in the store was not written by a master of this restore: find out who wrote it. Do \
-                 not just delete it. Put its previous version back if the bucket keeps versions; otherwise run: \
-                 lifeboat restore decide",
+                "decision.json in the store was not written by a node that takes part in this restore: find out who \
+                 wrote it. Do not simply delete the file. If the bucket has versioning, recover the previous version; \
+                 otherwise run: lifeboat restore decide",
             ),
-            Self::Hand => f.write_str("waiting for a manual decision: finish it with `lifeboat restore decide`"),
+            Self::Hand => f.write_str("waiting for a manual decision: complete it with `lifeboat restore decide`"),
             Self::Release => f.write_str(
-                "committed; restore your persistent volumes now, then run on every master: lifeboat restore release",
+                "the restore is committed; restore your persistent volumes now, then run on every control-plane node: \
+                 lifeboat restore release",
             ),
             Self::Contradiction => f.write_str(
-                "the restore's journal, the data on disk and the store contradict each other, so nothing is touched. \
-                 See \"Damage\" in docs/restore-protocol.md",
+                "the restore's journal, the data on disk and the store contradict each other, so Lifeboat makes no \
+                 further changes. See \"Damage\" in docs/restore-protocol.md",
             ),
         }
     }
@@ -177,8 +180,8 @@ impl fmt::Display for Effect {
             Self::DiscardStaging => "deleting the restored data",
             Self::TakeSafetyBackup => "taking the safety backup",
             Self::SaveManifests => "saving the static pod manifests",
-            Self::Hold => "keeping the control plane from restarting by itself",
-            Self::StopControlPlane => "stopping API server, controller-manager and scheduler",
+            Self::Hold => "keeping the control plane from restarting automatically",
+            Self::StopControlPlane => "stopping the API server, controller manager and scheduler",
             Self::StopEtcd => "stopping etcd",
             Self::EndStrangers => "stopping processes that have etcd's data open",
             Self::TakeLocks => "locking the old and the restored database",

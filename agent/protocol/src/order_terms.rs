@@ -40,9 +40,9 @@ pub struct OrderTerms {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OrderTermsError {
-    #[error("this master is not among the members of the order")]
+    #[error("this node is not one of the members in the restore request")]
     NoPart,
-    #[error("the order has more than nine members")]
+    #[error("the restore request has more than nine members, which is not supported")]
     TooMany,
 }
 

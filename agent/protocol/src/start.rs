@@ -148,31 +148,31 @@ pub enum StartStep {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StartRefusal {
-    #[error("this restore has run before; to run the same request again, raise spec.attempt")]
+    #[error("this restore has already run; to run the same request again, increase spec.attempt")]
     AlreadyRan,
     #[error(
-        "another restore is active; wait until it has ended on every master, or cancel it. If one of its masters is \
-         gone for good, name that master as lost in the new restore"
+        "another restore is in progress: wait until it has finished on every control-plane node, or cancel it. If one \
+         of its nodes is permanently lost, declare that node as lost in the new restore"
     )]
     AnotherActive,
     #[error(
-        "the newest restore in the store was signed with a key that this master does not know; add its public key, or \
-         wait until that restore has ended"
+        "the newest restore in the location was signed with a key that this node does not know: add the signer's \
+         public key, or wait until that restore has finished"
     )]
     UnknownAuthor,
     #[error(
-        "the store holds an order from an earlier approval of this request, which never ran; raise spec.attempt, and \
+        "the location contains a restore request from an earlier approval, which never ran: increase spec.attempt and \
          approve the new plan"
     )]
     StaleOrder,
     #[error(
-        "the store already holds an object under this order's key, and this installation did not write it; find out \
-         who did, then raise spec.attempt and approve the new plan"
+        "the location already contains an order.json for this restore, and this Lifeboat installation did not write \
+         it: find out who wrote it, then increase spec.attempt and approve the new plan"
     )]
     ForgedOrder,
     #[error(
-        "no slot (the numbered object that marks a restore as active) is free in the store; delete the slots that \
-         this installation did not write"
+        "the location has no free slot (a numbered object under restores/active/ that marks a restore as active): \
+         delete the slots that this Lifeboat installation did not write"
     )]
     NoSlot,
 }
@@ -243,31 +243,36 @@ pub enum SealStep {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SealRefusal {
-    #[error("this restore has run on this master before")]
+    #[error("this restore has already run on this node")]
     Known,
     #[error(
-        "the order in the location is missing or forged, or is not the one that was registered for the active restore"
+        "the restore request in the location is missing or forged, or is not the one that was registered for the \
+         active restore"
     )]
     NotTheOrder,
-    #[error("this master is not among the members of the order")]
+    #[error("this node is not one of the members in the restore request")]
     NoPart,
-    #[error("the order has more than nine members")]
+    #[error("the restore request has more than nine members, which is not supported")]
     TooMany,
-    #[error("the order differs from the plan that was approved")]
+    #[error("the restore request differs from the plan that was approved")]
     NotApproved,
-    #[error("the masters named as lost are a quorum of the old cluster, and --acknowledge-lost-quorum was not given")]
+    #[error(
+        "the nodes declared as lost form a quorum of the old cluster, and --acknowledge-lost-quorum was not specified"
+    )]
     LostQuorum,
-    #[error("the order leaves out a member of this cluster: it neither takes part nor is named as lost")]
+    #[error(
+        "the restore request omits a member of this cluster: every member must either take part or be declared as lost"
+    )]
     LeavesOut,
-    #[error("the restore was committed or rolled back before this master joined it")]
+    #[error("the restore was committed or rolled back before this node joined it")]
     Decided,
-    #[error("this master joined the restore earlier and has lost its journal since: it must not join twice")]
+    #[error("this node joined the restore earlier, but has since lost its restore journal, so it cannot join again")]
     HasMarks,
-    #[error("another restore has not ended on this master")]
+    #[error("another restore is still in progress on this node")]
     Busy,
-    #[error("this master's member is being re-initialised")]
+    #[error("this node's etcd member is being re-initialised")]
     Rejoins,
-    #[error("this master's etcd data does not belong to the cluster that is being restored")]
+    #[error("this node's etcd data does not belong to the cluster that is being restored")]
     OtherCluster,
 }
 

@@ -164,7 +164,7 @@ fn an_order_of_an_earlier_approval_is_not_revived() {
     let stale = StoredOrderState::Authentic { digest: &found, approved: &earlier };
     assert_eq!(start(stale, &[]), StartStep::Refuse(StartRefusal::StaleOrder));
     assert_eq!(start(StoredOrderState::Forged, &[]), StartStep::Refuse(StartRefusal::ForgedOrder));
-    assert!(StartRefusal::StaleOrder.to_string().contains("raise spec.attempt"));
+    assert!(StartRefusal::StaleOrder.to_string().contains("increase spec.attempt"));
 }
 
 fn progress<'a>(begun: &'a [NodeName], ended: &'a [NodeName], decision: Option<RestoreVerdict>) -> StoredProgress<'a> {

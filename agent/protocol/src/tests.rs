@@ -755,6 +755,6 @@ fn the_words_for_doubt_say_what_to_do() {
     let seats: MemberSet = [MemberIndex(1), MemberIndex(2)].into_iter().collect();
     assert_eq!(
         WaitReason::Verified(seats).to_string(),
-        "restored data verified on this master; waiting for #1, #2 to verify theirs"
+        "restored data verified on this node; waiting for #1, #2 to verify theirs"
     );
 }

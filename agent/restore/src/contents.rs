@@ -124,5 +124,5 @@ fn find_api_server(node: &LocalMaster) -> Option<LocalApiServer> {
 }
 
 fn read_keys(api_server: Option<&LocalApiServer>) -> Result<AtRestKeys, String> {
-    api_server.ok_or("no manifest of an API server was found there")?.at_rest_keys()
+    api_server.ok_or("no API server manifest was found on that node")?.at_rest_keys()
 }

@@ -69,8 +69,8 @@ impl DataTrees {
     pub fn look(&self, known: Option<ExchangedInodes>) -> Result<DataLayout, DataVolumeError> {
         if known.is_some_and(|known| known.wal.is_some() != self.place.wal_dir.is_some()) {
             return Err(DataVolumeError::Layout(
-                "the WAL directory in etcd's manifest has changed since the restore began to swap the data: change it \
-                 back"
+                "the WAL directory in etcd's manifest has changed since the restore began to swap the data: revert \
+                 that change"
                     .to_owned(),
             ));
         }
@@ -134,8 +134,8 @@ impl DataTrees {
 
     pub fn mark_proven(&self) -> Result<(), DataVolumeError> {
         let staged = self.directory.staged_member();
-        let number =
-            inode_number(&staged)?.ok_or_else(|| DataVolumeError::Layout(format!("{} is gone", staged.display())))?;
+        let number = inode_number(&staged)?
+            .ok_or_else(|| DataVolumeError::Layout(format!("{} no longer exists", staged.display())))?;
         Ok(crashsafe::replace_file(&self.directory.proven(), format!("{number}\n").as_bytes(), 0o600)?)
     }
 

@@ -132,7 +132,7 @@ impl RestoreAgent {
             && key.is_federated()
         {
             let words = "the store's credentials come from workload identity federation, whose token is not available \
-                         outside the pod, where a restore runs: name a Secret with a service account key in \
+                         outside the pod, where a restore runs: specify a Secret with a service account key in \
                          spec.gcs.credentialsSecretRef";
             return Err(HostRestoreError::Refused(words.to_owned()).into());
         }
@@ -151,8 +151,8 @@ impl RestoreAgent {
                 let found = secret.and_then(|mut secret| secret.data.as_mut()?.remove(&named.key));
                 let bytes = found.ok_or_else(|| {
                     missing(format!(
-                        "Secret {:?} has no key {:?} (spec.cluster.decryption.identitySecretRef): put the age \
-                         identity there",
+                        "Secret {:?} has no key {:?} (spec.cluster.decryption.identitySecretRef): store the private \
+                         key (age identity) under that key",
                         named.name, named.key
                     ))
                 })?;
@@ -207,8 +207,8 @@ impl RestoreAgent {
             if !is_of_object {
                 tracing::warn!(
                     restore_id = %id,
-                    "a restore of an encrypted backup was started, and this master needs the private key to join it: \
-                     run `lifeboat restore join --location {} --identity KEYFILE` on this master",
+                    "a restore of an encrypted backup was started, and this node needs the private key to join it: run \
+                     `lifeboat restore join --location {} --identity KEYFILE` on this node",
                     shell_path(location)
                 );
             }
@@ -217,7 +217,7 @@ impl RestoreAgent {
         match seal_order(site, &offer).await? {
             SealOutcome::Sealed(..) | SealOutcome::Ignored(_, SealRefusal::Known) => {}
             SealOutcome::Ignored(_, reason) => {
-                tracing::info!(restore_id = %id, %reason, "this master does not take part in the restore");
+                tracing::info!(restore_id = %id, %reason, "this node does not take part in the restore");
                 return Ok(false);
             }
             SealOutcome::Nothing | SealOutcome::WantsJoinCode(_) => return Ok(false),
@@ -226,7 +226,7 @@ impl RestoreAgent {
         let files = file.portable_files(&StoreKeyArguments::none()).map_err(HostRestoreError::from)?;
         let provisions = ExecutorInputs { request: request.as_ref(), meeting: &files, source: None, identity: None };
         start_executor(site, &id, provisions).await?;
-        tracing::info!(restore_id = %id, author = %order.author, "joined a restore that was started on another master");
+        tracing::info!(restore_id = %id, author = %order.author, "joined a restore that was started on another node");
         Ok(true)
     }
 }

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 /// Reads one as people type it: a slash at its end is no part of it, nor is the scheme's case.
 pub fn parse_peer_url(text: &str) -> Result<String, String> {
-    let wrong = || format!("{text:?} is no peer URL: write it as https://HOST:2380");
+    let wrong = || format!("{text:?} is not a valid peer URL: write it as https://HOST:2380");
     let (scheme, rest) = text.trim().split_once("://").ok_or_else(wrong)?;
     let scheme = scheme.to_ascii_lowercase();
     let place = rest.trim_end_matches('/');

@@ -41,33 +41,34 @@ pub enum MemberEffect {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum MemberWait {
-    #[error("another member is being re-initialised; this one waits for its turn")]
+    #[error("waiting for the re-initialisation of another member to finish")]
     Lock,
     #[error("etcd is stopped; waiting a few seconds for its last messages to reach the other members")]
     AfterStop,
-    #[error("the other members are not healthy enough for this one to leave; it continues when they are")]
+    #[error("this member cannot be removed safely while other members are unhealthy; waiting for them to recover")]
     Quorum,
     #[error("the member is catching up with the leader")]
     CatchUp,
     #[error(
-        "the member has not caught up with the leader in 30 minutes. The re-initialisation lock was released, and the \
-         old data is kept. Check etcd's log and the disk on this master. To retry, restart lifeboat-member.service, \
-         or etcd's pod if the supervisor runs the re-initialisation"
+        "the member has not caught up with the leader within 30 minutes. The re-initialisation lock was released, and \
+         the old data is kept. Check etcd's log and the disk on this node. To retry, restart lifeboat-member.service, \
+         or restart the etcd pod if the supervisor runs the re-initialisation"
     )]
     Behind,
     #[error(
-        "etcd cannot start with the old data, and the other members are not healthy enough for this one to leave; it \
-         continues when they are"
+        "etcd cannot start with the old data, and this member cannot be removed safely while other members are \
+         unhealthy; waiting for them to recover"
     )]
     OldUnusable,
     #[error(
-        "etcd's data directory cannot be read. The member may have voted with that data, so it is neither started nor \
-         moved. Repair the disk, or remove this member (`etcdctl member remove`) and re-initialise it again"
+        "etcd's data directory cannot be read. The member may already have voted with that data, so Lifeboat neither \
+         starts etcd nor moves the data. Repair the disk, or remove this member (`etcdctl member remove`) and \
+         re-initialise it again"
     )]
     Unreadable,
     #[error(
-        "this member's data differs from that of the other members; the old data is kept. Compare them with `etcdctl \
-         endpoint hashkv --cluster`"
+        "this member's data differs from that of the other members; the old data is kept. Compare the members with \
+         `etcdctl endpoint hashkv --cluster`"
     )]
     HashDiffers,
 }
@@ -75,27 +76,34 @@ pub enum MemberWait {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum QuorumRefusal {
     #[error(
-        "no other member answers, so there is no quorum to copy the data from: restore the cluster from a backup \
+        "no other member responds, so there is no quorum to copy the data from: restore the cluster from a backup \
          instead"
     )]
     Silent,
     #[error(
-        "the other members disagree on the cluster ID or the leader, or one reports the alarm CORRUPT: fix that first"
+        "the other members disagree on the cluster ID or the leader, or one of them reports the CORRUPT alarm: fix \
+         that first"
     )]
     Disagree,
     #[error(
-        "{healthy} of the {others} other voters are healthy; {quorum} are needed for a quorum of {voters} voters{}",
-        if *voters < 3 { "; a cluster of one or two can never do this: restore it from a backup" } else { "" }
+        "{healthy} of the {others} other voting members are healthy, but {quorum} are needed for quorum in a cluster \
+         of {voters}{}",
+        if *voters < 3 {
+            "; a cluster of one or two members always loses quorum when one is removed: restore it from a backup"
+        } else {
+            ""
+        }
     )]
     TooFew { voters: usize, quorum: usize, others: usize, healthy: usize },
     #[error(
-        "{healthy} of the {others} other voters are healthy; all must be, or etcd may refuse to add this member \
-         again. Bring the others back first, or remove those that are gone for good (`etcdctl member remove`)"
+        "{healthy} of the {others} other voting members are healthy. All of them must be healthy, or etcd may refuse \
+         to add this member again. Fix the unhealthy members first, or remove those that are permanently lost \
+         (`etcdctl member remove`)"
     )]
     NotAll { others: usize, healthy: usize },
     #[error(
-        "another member is a learner or was never started, and etcd allows one change at a time: let it finish \
-         joining, or remove it"
+        "another member is a learner or was never started, and etcd allows only one membership change at a time: wait \
+         until that member has joined, or remove it"
     )]
     ChangeUnderWay,
     #[error("cancelled")]

@@ -26,7 +26,10 @@ pub struct JoinCode {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("this is no join code: copy all of it, starting with {PREFIX}, as `lifeboat restore start` printed it")]
+#[error(
+    "this is not a valid join code: copy the whole code, starting with {PREFIX}, from the output of the command that \
+     started the restore"
+)]
 pub struct InvalidJoinCode;
 
 impl fmt::Debug for JoinCode {

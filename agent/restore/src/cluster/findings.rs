@@ -66,8 +66,8 @@ pub fn plan_findings(seen: &InspectionFacts<'_>) -> Vec<Finding> {
         find(
             Kind::AllowedOtherCluster,
             format!(
-                "the backup is of another cluster, {cluster}, which annotation {} allows: that cluster's Nodes, \
-                 Secrets and certificates are restored too",
+                "the backup is from another cluster ({cluster}), which the annotation {} allows. That cluster's Nodes, \
+                 Secrets and certificates will be restored too",
                 label::ALLOW_OTHER_CLUSTER
             ),
         );
@@ -77,28 +77,28 @@ pub fn plan_findings(seen: &InspectionFacts<'_>) -> Vec<Finding> {
         (SignatureState::Invalid, true, RequestForm::Command) => find(
             Kind::TrustedByHand,
             format!(
-                "the backup's manifest.json was altered after it was signed; snapshot {sha256} is trusted because its \
-                 SHA-256 was given by hand"
+                "the backup's manifest.json was modified after it was signed; snapshot {sha256} is trusted because you \
+                 specified its SHA-256"
             ),
         ),
         (SignatureState::Invalid, ..) => {
             find(
                 Kind::Untrusted,
-                "the backup's manifest.json was altered after it was signed: use another backup".to_owned(),
+                "the backup's manifest.json was modified after it was signed: use another backup".to_owned(),
             );
         }
         (SignatureState::Unsigned | SignatureState::Unknown(_), true, _) => find(
             Kind::TrustedByHand,
             format!(
-                "the backup's manifest.json is not signed by a known key; snapshot {sha256} is trusted because its \
-                 SHA-256 was given by hand"
+                "the backup's manifest.json is not signed by a known key; snapshot {sha256} is trusted because you \
+                 specified its SHA-256"
             ),
         ),
         (SignatureState::Unsigned | SignatureState::Unknown(_), false, _) => {
             let ways = match form {
                 RequestForm::Object => format!(
-                    "put the signer's public key on the masters, or, if you trust this exact snapshot, set annotation \
-                     {}: {sha256}",
+                    "add the signer's public key on the control-plane nodes, or, if you trust this exact snapshot, set \
+                     the annotation {}: {sha256}",
                     label::TRUST
                 ),
                 RequestForm::Command => format!(
@@ -110,7 +110,7 @@ pub fn plan_findings(seen: &InspectionFacts<'_>) -> Vec<Finding> {
         }
     }
     if manifest.snapshot.content_hash.is_none() || manifest.snapshot.revision.is_none() {
-        find(Kind::NeverVerified, "the backup was taken without verification: use another one".to_owned());
+        find(Kind::NeverVerified, "the backup was taken without verification: use another backup".to_owned());
     }
     match (&seen.identity, seen.has_identity, manifest.archive.recipients.is_empty()) {
         (Some(words), ..) => find(Kind::NoIdentity, words.clone()),
@@ -119,7 +119,7 @@ pub fn plan_findings(seen: &InspectionFacts<'_>) -> Vec<Finding> {
                 RequestForm::Object => "in spec.cluster.decryption",
                 RequestForm::Command => "with --identity",
             };
-            find(Kind::NoIdentity, format!("the backup is encrypted: give its private key (age identity) {place}"));
+            find(Kind::NoIdentity, format!("the backup is encrypted: provide its private key (age identity) {place}"));
         }
         (None, true, _) | (None, false, true) => {}
     }
@@ -134,12 +134,15 @@ pub fn plan_findings(seen: &InspectionFacts<'_>) -> Vec<Finding> {
         let emptied = match form {
             RequestForm::Object => "",
             RequestForm::Command => {
-                ". If this master's disk was wiped and its etcd has started a new cluster since, pass --without-data"
+                ". If this node's disk was wiped and its etcd has since started a new cluster, pass --without-data"
             }
         };
         find(
             Kind::MembersDiffer,
-            format!("members were {then} at the time of the backup; the restore uses the current ones, {now}{emptied}"),
+            format!(
+                "the members at the time of the backup were {then}; the restore uses the current members: \
+                 {now}{emptied}"
+            ),
         );
     }
     for words in members_apart(members) {
@@ -170,8 +173,8 @@ pub fn plan_findings(seen: &InspectionFacts<'_>) -> Vec<Finding> {
         find(
             Kind::NotCompared,
             format!(
-                "etcd {version} may refuse to hash the restored data after a write, which would roll the restore \
-                 back: update etcd to 3.5.10 or newer first, or restore from a file with `lifeboat etcd restore`"
+                "etcd {version} may refuse to hash the restored data after a write, which would roll the restore back: \
+                 upgrade etcd to 3.5.10 or newer first, or restore from a file with `lifeboat etcd restore`"
             ),
         );
     }
@@ -184,12 +187,12 @@ fn members_apart(members: &[ListedMember]) -> Vec<String> {
         members.iter().map(|member| member.name.as_str()).filter(|name| !name.is_empty()).collect();
     names.sort_unstable();
     let twice = names.windows(2).filter(|pair| pair[0] == pair[1]).map(|pair| pair[0]);
-    let twice = twice.map(|name| format!("two members are called {name}: start one of them with another --name"));
+    let twice = twice.map(|name| format!("two members are named {name}: start one of them with a different --name"));
     let is_storable = |name: &str| !name.contains('/') && ObjectKey::parse(name).is_ok();
     let others = names.iter().filter(|name| !is_storable(name)).map(|name| {
         format!(
-            "member {name:?} has a name that cannot be used in an object key of the location: give its etcd another \
-             --name"
+            "member {name:?} has a name that cannot be used in an object key of the location: start its etcd with a \
+             different --name"
         )
     });
     twice.chain(others).collect()

@@ -107,9 +107,9 @@ fn what_is_wrong_with_the_backup_is_found_and_what_is_right_is_not() {
 fn members_that_masters_could_not_tell_apart_are_found_with_the_way_out() {
     for (name, is_refused) in [("m0.my_site-1 (new)", false), ("site/m0", true), ("m0\\1", true), ("..", true)] {
         let found = members_apart(&members(&[name, "m1"]));
-        assert_eq!(found.iter().any(|words| words.contains("another --name")), is_refused, "{name}: {found:?}");
+        assert_eq!(found.iter().any(|words| words.contains("a different --name")), is_refused, "{name}: {found:?}");
     }
-    assert!(members_apart(&members(&["m0", "m1", "m0"]))[0].contains("two members are called m0"));
+    assert!(members_apart(&members(&["m0", "m1", "m0"]))[0].contains("two members are named m0"));
 }
 
 #[test]

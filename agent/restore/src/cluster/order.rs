@@ -67,7 +67,7 @@ pub fn compose_order(request: &PlannedRequest<'_>, facts: &OrderInput<'_>) -> Re
     if code.is_none() || code.as_deref() != Some(restore.spec.approval.trim()) {
         return Err(because(
             Reason::ApprovalMismatch,
-            "spec.approval is not the code of this plan: the restore was not started",
+            "spec.approval does not match this plan's approval code: the restore was not started",
         ));
     }
     let backup_id: BackupId = backup.backup_id.parse().map_err(|error: InvalidBackupId| {

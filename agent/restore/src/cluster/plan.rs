@@ -117,7 +117,7 @@ pub fn decide_safety(
 ) -> (SafetyBackup, Option<String>) {
     let is_there = serves || refusal.is_some();
     let wanted = chosen.unwrap_or(if is_there { SafetyBackup::Required } else { SafetyBackup::Skip });
-    (wanted, refusal.or_else(|| (!serves).then(|| "etcd is not serving on this master".to_owned())))
+    (wanted, refusal.or_else(|| (!serves).then(|| "etcd is not serving on this node".to_owned())))
 }
 
 pub fn approved_request(own: &NodeName, attempt: i32, request: &ClusterRestore, plan: &RestorePlan) -> EtcdRestore {
@@ -166,19 +166,20 @@ fn data_findings(facts: &HostPlanFacts, cluster: &ManifestCluster, said: &HostAc
     if given_up_uids.contains(&cluster.uid) {
         find(
             FindingKind::MasterUnable,
-            "this master has data of the backup's own cluster: omit --without-data, so that the data is kept for a \
-             rollback. That flag is for masters whose disk was wiped",
+            "this node has data from the same cluster as the backup: omit --without-data, so that the data is kept for \
+             a rollback. That flag is only for nodes whose disk was wiped",
         );
     }
     if !cluster_uids.is_empty() && !cluster_uids.contains(&cluster.uid) {
         // `restore undo` asks for the cluster that was here before another cluster's backup was restored.
         let advice = if said.cluster.as_ref() == Some(&cluster.uid) {
-            "To replace that data, pass --without-data. The restore then takes no safety backup and cannot be rolled back"
+            "To replace that data, pass --without-data. The restore then takes no safety backup and cannot be rolled \
+             back"
         } else {
-            "If this master's disk was wiped and its etcd has started a new cluster since, pass --without-data"
+            "If this node's disk was wiped and its etcd has since started a new cluster, pass --without-data"
         };
         let words = format!(
-            "the backup is of cluster {}, but this master's data is of cluster {}. {advice}",
+            "the backup is from cluster {}, but this node's data belongs to cluster {}. {advice}",
             cluster.uid,
             cluster_uids.join(", ")
         );
@@ -188,9 +189,9 @@ fn data_findings(facts: &HostPlanFacts, cluster: &ManifestCluster, said: &HostAc
         && said.cluster.as_ref() != Some(&cluster.uid)
     {
         let words = format!(
-            "cannot tell which cluster this master's data belongs to: its objects are encrypted at rest, or it holds \
-             no Kubernetes objects. The backup is of the cluster whose kube-system has UID {uid}; if that is the \
-             cluster you want here, pass --allow-other-cluster {uid}",
+            "cannot determine which cluster this node's data belongs to: its objects are encrypted at rest, or it \
+             contains no Kubernetes objects. The backup is from the cluster whose kube-system namespace has UID {uid}. \
+             If that is the cluster that you want to restore here, pass --allow-other-cluster {uid}",
             uid = cluster.uid
         );
         find(FindingKind::OtherCluster, &words);
@@ -198,14 +199,14 @@ fn data_findings(facts: &HostPlanFacts, cluster: &ManifestCluster, said: &HostAc
     if placed_cluster.is_none() {
         find(
             FindingKind::NoSafetyBackup,
-            "this master has no etcd data, so it has nothing to go back to: if the restore is rolled back after it \
-             has stopped anything, this master's control plane stays down until another restore succeeds",
+            "this node has no etcd data to roll back to. If the restore is rolled back after it has begun to stop the \
+             control plane, this node's control plane stays down until another restore succeeds",
         );
     }
     if live.is_none() && said.members.is_empty() {
         find(
             FindingKind::Unknown,
-            "etcd is not serving on this master, so the members are taken to be those of the backup's cluster",
+            "etcd is not serving on this node, so the restore uses the list of members from the backup",
         );
     }
     findings
@@ -235,8 +236,8 @@ fn left_out(request: &ClusterRestore, facts: &HostPlanFacts, members: &[ListedMe
     let mut words: Vec<String> = forgotten
         .map(|member| {
             format!(
-                "{} ({}) is a member of this cluster and is left out: add it with --member, using this name and peer \
-                 URL, and also with --lost if it is gone for good",
+                "{} ({}) is a member of this cluster, but is missing from the restore: add it with --cluster-member, \
+                 using this name and peer URL. If it is permanently lost, also specify it with --lost",
                 member.name,
                 member.peer_urls.join(", ")
             )
@@ -245,8 +246,10 @@ fn left_out(request: &ClusterRestore, facts: &HostPlanFacts, members: &[ListedMe
     let own = facts.own.name.as_deref().unwrap_or_default();
     let takes_part = |name: &str| request.lost.iter().all(|lost| lost.as_str() != name);
     if !takes_part(own) || members.iter().all(|member| member.name != own) {
-        words
-            .push(format!("this master, {own}, is not among the members: pass --member NAME=PEERURL for every master"));
+        words.push(format!(
+            "this node, {own}, is not one of the members to restore: pass --cluster-member NAME=PEERURL for every \
+             control-plane node"
+        ));
     }
     words.into_iter().map(|words| Finding::new(FindingKind::UnknownMember, words)).collect()
 }

@@ -121,7 +121,7 @@ fn without_etcd_the_members_are_the_backups_and_what_was_lost_is_not_counted() {
     assert_eq!(plan.blockers, Vec::<String>::new());
     let names: Vec<&str> = plan.members.iter().map(|member| member.name.as_str()).collect();
     assert_eq!((names, plan.data_loss), (vec!["m0", "m1", "m2"], None));
-    assert!(has(&plan.warnings, "Unknown", "those of the backup's cluster"), "{:?}", plan.warnings);
+    assert!(has(&plan.warnings, "Unknown", "the list of members from the backup"), "{:?}", plan.warnings);
     let order = ordered(&[]);
     assert_eq!(order.members[0].peer_url, "https://10.0.0.1:2380");
     assert_eq!((order.bump_to, order.members[1].version.as_str()), (80 + BUMP, "3.6.0"));
@@ -162,7 +162,7 @@ fn people_on_a_master_are_warned_of_what_an_object_warns_of() {
 fn a_master_without_data_restores_the_cluster_that_the_backup_names() {
     let plan = planned(|scenario| scenario.facts.placed_cluster = None);
     assert_eq!((plan.blockers, plan.members.len()), (Vec::new(), 3));
-    assert!(has(&plan.warnings, "NoSafetyBackup", "nothing to go back to"), "{:?}", plan.warnings);
+    assert!(has(&plan.warnings, "NoSafetyBackup", "no etcd data to roll back to"), "{:?}", plan.warnings);
     assert_eq!(cluster_of(&manifest().cluster), EtcdClusterId(1));
 }
 
@@ -213,14 +213,14 @@ fn what_must_not_be_is_blocked_with_the_way_out() {
     type HostPlanChange = fn(&mut HostPlanScenario);
     let rows: [(HostPlanChange, &str); 10] = [
         (|scenario| scenario.found.manifest.archive.recipients = vec!["age1".to_owned()], "--identity"),
-        (|scenario| scenario.found.manifest.cluster.uid = "other".to_owned(), "of cluster other"),
+        (|scenario| scenario.found.manifest.cluster.uid = "other".to_owned(), "from cluster other"),
         (|scenario| scenario.found.signature = SignatureState::Unsigned, "--trust ab"),
         (|scenario| scenario.found.manifest.snapshot.content_hash = None, "without verification"),
         (|scenario| scenario.found.manifest.cluster.members[1].is_learner = true, "learner"),
         (|scenario| scenario.lose(&["m1", "m2"]), "--acknowledge-lost-quorum"),
         (|scenario| scenario.lose(&["m9"]), "m9"),
-        (|scenario| scenario.lose(&["m0"]), "this master, m0"),
-        (|scenario| scenario.name_members(&[("m1", &["https://x:1"])]), "this master, m0"),
+        (|scenario| scenario.lose(&["m0"]), "this node, m0"),
+        (|scenario| scenario.name_members(&[("m1", &["https://x:1"])]), "this node, m0"),
         (|scenario| scenario.name_members(&[("m0", &["https://x:1", "https://y:1"])]), "--member m0=URL,URL"),
     ];
     for (change, words) in rows {
@@ -238,7 +238,7 @@ fn what_was_acknowledged_or_trusted_is_not_blocked() {
         scenario.said.lost_quorum = true;
     });
     assert_eq!((plan.blockers, plan.lost.len()), (Vec::new(), 2));
-    assert!(has(&plan.warnings, "TrustedByHand", "given by hand"));
+    assert!(has(&plan.warnings, "TrustedByHand", "you specified its SHA-256"));
 }
 
 /// Every master refuses such an order, and it would lie in the location and keep all others away.

@@ -59,9 +59,9 @@ pub async fn find_refusal_of_location(
         Err(OwnershipError::Unclaimed { .. }) => None,
         Ok(()) => find_reverted_encryption(state_dir, location, ownership, purpose).await,
         Err(OwnershipError::OwnedByAnother(others)) if others.owner.uid == cluster => Some(format!(
-            "the location belongs to other masters of this cluster, according to {}. Start the restore on one of \
-             those, or make this master an owner with `lifeboat backup create --location FILE --join-owners`, which \
-             also takes a new backup",
+            "the location is owned by other control-plane nodes of this cluster, according to {}. Start the restore on \
+             one of those nodes, or make this node an owner with `lifeboat backup create --location FILE \
+             --join-owners`, which also takes a new backup",
             others.uri
         )),
         Err(OwnershipError::Store(error)) if error.class() != ErrorClass::Refused => None,
@@ -82,8 +82,8 @@ async fn find_reverted_encryption(
     match encryption_in_force(recorded, location) {
         EncryptionInForce::AsConfigured | EncryptionInForce::Earlier(_) => None,
         EncryptionInForce::Blocked(_) => Some(
-            "its spec.encryption names a recipient that had been removed, and there is no other recipient to use. Set \
-             spec.encryption to the current recipients, or remove it"
+            "the location's spec.encryption specifies a recipient that was removed earlier, and there is no other \
+             recipient to use. Set spec.encryption to the current recipients, or remove it"
                 .to_owned(),
         ),
     }

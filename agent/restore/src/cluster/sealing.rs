@@ -49,9 +49,9 @@ fn find_moved(own: &MemberAddress, listens: &[String], ordered: &str) -> Option<
     }
     let (name, url) = (&own.name, own.peer_urls.first()?);
     Some(format!(
-        "{name} would be restored with peer URL {ordered}, but its etcd manifest says {url}. If the masters have new \
-         addresses, run `lifeboat restore start` with --member {name}={url} and one more --member NAME=PEERURL for \
-         each other master. If the manifest is wrong, correct it"
+        "{name} would be restored with peer URL {ordered}, but its etcd manifest specifies {url}. If the control-plane \
+         nodes have new addresses, run `lifeboat restore plan` with --cluster-member {name}={url}, and with \
+         --cluster-member NAME=PEERURL for each of the other nodes. If the manifest is wrong, correct it"
     ))
 }
 
@@ -65,14 +65,14 @@ pub async fn check_store_can_coordinate(store: &dyn ObjectStore, own: &NodeName)
     match probe_racing_creates(store, &key).await {
         Ok(true) => Ok(()),
         Ok(false) => Err(HostRestoreError::Refused(
-            "this store lets an object be created twice (it ignores If-None-Match, or lets concurrent requests all \
-             succeed), so the masters cannot coordinate a restore in it: copy the backup to another location, and \
-             start the restore from there. Nothing was changed"
+            "this store allows the same object to be created twice (it ignores If-None-Match, or accepts all \
+             concurrent requests), so the control-plane nodes cannot use it to coordinate a restore. Copy the backup \
+             to another location, and start the restore from there. Nothing was changed"
                 .to_owned(),
         )),
         Err(error) if error.class() == ErrorClass::Refused => Err(HostRestoreError::Refused(format!(
-            "this master may not write to the location, which the masters need to coordinate the restore: {error}. \
-             Nothing was changed"
+            "this node is not allowed to write to the location, and the nodes need write access to coordinate the \
+             restore: {error}. Nothing was changed"
         ))),
         Err(error) => Err(failed(&error)),
     }
@@ -99,8 +99,9 @@ pub async fn seal_or_ask(
     match look_for_order(site, place, &keys).await? {
         SealOutcome::Nothing if !is_given && !has_unproven(place, keys.trust(), &site.name).await? => {
             Err(HostRestoreError::Refused(
-                "no restore is under way in this location: run `lifeboat restore start` on one master first; it \
-                 prints the command to run here"
+                "no restore is in progress in this location. First start the restore on one control-plane node, with \
+                 `lifeboat restore plan` and then `lifeboat restore approve`, which prints the command to run on this \
+                 node"
                     .to_owned(),
             ))
         }
@@ -150,10 +151,10 @@ fn sealed(outcome: SealOutcome) -> Result<RestoreId, HostRestoreError> {
     match outcome {
         SealOutcome::Sealed(id, _) | SealOutcome::Ignored(id, SealRefusal::Known) => Ok(id),
         SealOutcome::Nothing => Err(HostRestoreError::Refused(
-            "no restore is under way in this location, or the join code belongs to another restore".to_owned(),
+            "no restore is in progress in this location, or the join code belongs to another restore".to_owned(),
         )),
         SealOutcome::WantsJoinCode(id) => Err(HostRestoreError::Refused(format!(
-            "the join code does not belong to restore {id}, which is under way in this location"
+            "the join code does not belong to restore {id}, which is in progress in this location"
         ))),
         SealOutcome::Ignored(id, reason) => Err(HostRestoreError::Refused(format!("restore {id}: {reason}"))),
     }

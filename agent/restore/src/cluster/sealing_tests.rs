@@ -49,7 +49,7 @@ async fn a_master_whose_certificates_have_ended_joins_nothing_and_names_them() {
 #[tokio::test]
 async fn a_master_that_has_another_address_now_is_not_restored_at_the_old_one() {
     let words = joined("https://10.0.0.99:2380", |_| {}).await.unwrap_err();
-    assert!(words.contains("--member master-1=https://10.0.0.11:2380"), "{words}");
+    assert!(words.contains("--cluster-member master-1=https://10.0.0.11:2380"), "{words}");
 }
 
 #[test]

@@ -21,8 +21,8 @@ use super::objects::{API_SERVER_PODS, AUTHENTICATION, BINDINGS, StoredObjects};
 const AUTHORITIES: [(&str, &str); 2] = [
     (
         "client-ca-file",
-        "Afterwards, update the ConfigMap kube-public/cluster-info and every Secret or caBundle that holds the old CA, \
-         and restart the pods that call the API",
+        "Afterwards, update the ConfigMap kube-public/cluster-info and every Secret or caBundle that contains the old \
+         CA, and restart the pods that call the API",
     ),
     ("requestheader-client-ca-file", "Afterwards, restart aggregated API servers such as metrics-server"),
 ];
@@ -61,7 +61,7 @@ pub fn control_plane_findings(
         let known = restored.config_map_entry(AUTHENTICATION, flag).map(|pem| certified_keys(pem.as_bytes()));
         if known.is_some_and(|known| !keys.iter().all(|key| known.contains(key))) {
             let message = format!(
-                "the API server's --{flag} holds a certificate authority that is newer than the backup. The restore \
+                "the API server's --{flag} contains a certificate authority that is newer than the backup. The restore \
                  does not change certificates on the nodes. {advice}"
             );
             findings.push(Finding::new(FindingKind::CertificatesDiffer, message));
@@ -116,20 +116,22 @@ fn compare_versions(
     let now = candidates.into_iter().flatten().find(|now| *now != then)?;
     let advice = if then.minor > now.minor {
         format!(
-            "An older API server may not start on newer data, or drop fields. Upgrade the control plane to {then} first"
+            "An older API server may fail to start on newer data, or may drop fields. Upgrade the control plane to \
+             {then} first"
         )
     } else if then.minor + 1 < now.minor {
         format!(
-            "Kubernetes does not support skipping a minor version. Use a newer backup, or first put the control plane \
-             back to {then}"
+            "Kubernetes does not support skipping a minor version. Use a newer backup, or first downgrade the control \
+             plane to {then}"
         )
     } else {
         format!(
-            "The nodes keep their version, but kubeadm-config, kube-proxy and CoreDNS go back. Afterwards, run \
-             `kubeadm upgrade apply {now}` on one control-plane node, or your installer's upgrade, and take a new backup"
+            "The nodes keep their version, but kubeadm-config, kube-proxy and CoreDNS are reverted. After the restore, \
+             run `kubeadm upgrade apply {now}` on one control-plane node (or your installer's upgrade procedure), and \
+             take a new backup"
         )
     };
-    let message = format!("the backup is of Kubernetes {then}, and the cluster now has {now}. {advice}");
+    let message = format!("the backup is from Kubernetes {then}, but the cluster now runs {now}. {advice}");
     Some(Finding::new(FindingKind::KubernetesVersionDiffers, message))
 }
 
@@ -171,18 +173,20 @@ fn missing_bindings(
 /// `is_bound`: this node's API server reaches kubelets anyway. `is_created`: Lifeboat will create the binding for that.
 fn binding_finding(name: &str, binding: &StoredBinding, is_bound: bool, is_created: bool) -> Finding {
     let when = if name == KUBELET_CLIENT_BINDING && is_created {
-        "The agents or `lifeboat restore start` create it after the restore. Otherwise"
+        "The agents or `lifeboat restore approve` create it after the restore. If it is still missing"
     } else {
         "After the restore"
     };
     let (effect, kubeconfig) = match name {
         // `kubeadm upgrade` creates the binding, but renews the certificate with its old group.
-        KUBELET_CLIENT_BINDING if is_bound => ("Nodes that newer kubeadm joins need it for kubectl logs and exec", ""),
+        KUBELET_CLIENT_BINDING if is_bound => {
+            ("Nodes that join with a newer kubeadm need it for kubectl logs and exec", "")
+        }
         KUBELET_CLIENT_BINDING => ("Without it, kubectl logs, exec and port-forward are forbidden", ""),
         ADMINS_BINDING => {
             ("Without it, admin.conf has no permissions", " --kubeconfig /etc/kubernetes/super-admin.conf")
         }
-        _ => ("kubeadm created it later", ""),
+        _ => ("kubeadm created it after the backup was taken", ""),
     };
     let subjects = binding.subjects.iter().map(|StoredSubject { kind, name, namespace }| match kind.as_str() {
         "ServiceAccount" => format!(" --serviceaccount={}", shell_word(format!("{namespace}:{name}"))),
@@ -190,7 +194,7 @@ fn binding_finding(name: &str, binding: &StoredBinding, is_bound: bool, is_creat
         _ => format!(" --user={}", shell_word(name)),
     });
     let message = format!(
-        "the backup lacks the ClusterRoleBinding {name}. {effect}. {when}, run `kubectl{kubeconfig} create \
+        "the backup does not contain the ClusterRoleBinding {name}. {effect}. {when}, run `kubectl{kubeconfig} create \
          clusterrolebinding {} --clusterrole={}{}`",
         shell_word(name),
         shell_word(&binding.role_ref.name),
@@ -225,7 +229,7 @@ mod tests {
             ("stable-1", None),
             ("v1.34.1", Some("kubeadm upgrade apply v1.34.3")),
             ("\"v1.33.9\"", Some("kubeadm upgrade apply v1.34.3")),
-            ("v1.32.0", Some("back to v1.32.0")),
+            ("v1.32.0", Some("downgrade the control plane to v1.32.0")),
             ("v1.35.0", Some("to v1.35.0 first")),
         ] {
             let config = json!({"data": {"ClusterConfiguration": format!("kind: x\nkubernetesVersion: {then}\n")}});

@@ -39,20 +39,23 @@ pub fn encryption_findings(check: &EncryptionCheck<'_>) -> Vec<Finding> {
     }
     let unreadable = nodes_by_problem.into_iter().map(|(problem, nodes)| {
         let nodes = nodes.into_iter().collect::<Vec<_>>().join(", ");
-        let message =
-            format!("the API server on {nodes} could not read the restored data: {problem}. {}", advice(request));
+        let message = format!(
+            "the API server on {nodes} would not be able to read the restored data: {problem}. {}",
+            advice(request)
+        );
         Finding::new(FindingKind::UnreadableData, message)
     });
     let mut unchecked = BTreeSet::new();
     for group in groups.iter().filter(|group| group.label != IDENTITY) {
         match (own_keys, &group.readability) {
             (Err(why), _) => unchecked.insert(format!(
-                "the backup is encrypted at rest, and the keys on {own_name} could not be tried on it: {why}. Make sure \
-                 that every API server still has the keys from the time of the backup"
+                "the backup is encrypted at rest, and the keys on {own_name} could not be tested against it: {why}. \
+                 Make sure that every API server still has the keys from the time of the backup"
             )),
             (Ok(_), Readability::Kms) => unchecked.insert(format!(
-                "objects of the backup are encrypted by the KMS plugin {}, which Lifeboat cannot call. Make sure that \
-                 the KMS still has the key versions from the time of the backup; opening the backup tests that",
+                "objects in the backup are encrypted by the KMS plugin {}, which Lifeboat cannot call. Make sure that \
+                 the KMS still has the key versions from the time of the backup. To test that, open the backup with \
+                 `lifeboat backup open`",
                 group.label.rsplit(':').next().unwrap_or_default()
             )),
             (Ok(_), Readability::Readable(_) | Readability::NoProvider | Readability::OtherKey) => false,
@@ -71,14 +74,15 @@ fn describe_problems(groups: &[StoredGroup]) -> Option<String> {
 }
 
 fn advice(request: &InspectionRequest) -> String {
-    let source = if request.has_files { " (the backup's control-plane files include the old file)" } else { "" };
+    let source =
+        if request.has_files { " (the control-plane files in the backup include the old configuration)" } else { "" };
     let allow = match request.form {
         RequestForm::Object => "set spec.allowUnreadableData, or pass --allow-unreadable-data",
         RequestForm::Command => "pass --allow-unreadable-data",
     };
     format!(
-        "Add what is missing to the file of --encryption-provider-config on every control-plane node, after the \
-         current providers{source}. To restore anyway, {allow}"
+        "Add the missing keys or providers to the --encryption-provider-config file on every control-plane node, after \
+         the current providers{source}. To restore anyway, {allow}"
     )
 }
 

@@ -49,7 +49,7 @@ impl FetchedSnapshot {
 impl Drop for FetchedSnapshot {
     fn drop(&mut self) {
         if let Err(error) = crashsafe::remove_file(&self.0) {
-            tracing::warn!(%error, "the copy of the snapshot could not be removed");
+            tracing::warn!(%error, "the temporary copy of the snapshot could not be removed");
         }
     }
 }

@@ -18,9 +18,9 @@ use crate::host_restores::kept_data::find_ended_changes;
 pub fn read_replaced_settings(node: &LocalMaster, restore: &str) -> Result<ReplacedSettings, HostRestoreError> {
     let Some((time, path)) = find_old_database(&node.place()?, restore)? else {
         return Err(HostRestoreError::Refused(format!(
-            "this node has no old data of restore {restore}: it was rolled back, the node had no data, or `lifeboat \
-             restore cleanup` removed it. The safety backup holds the earlier settings too: see `kubectl lifeboat \
-             recover --help`"
+            "this node has no old data from restore {restore}: the restore was rolled back, the node had no data, or \
+             `lifeboat restore cleanup` removed the data. The safety backup also contains the earlier settings: see \
+             `kubectl lifeboat recover --help`"
         )));
     };
     let unreadable = |why: &dyn std::fmt::Display| {
@@ -28,7 +28,7 @@ pub fn read_replaced_settings(node: &LocalMaster, restore: &str) -> Result<Repla
     };
     let database =
         StoredDatabase::open(&path, Some(&node.discovery().registry())).map_err(|error| unreadable(&error))?;
-    let database = database.ok_or_else(|| unreadable(&"it holds no Kubernetes objects"))?;
+    let database = database.ok_or_else(|| unreadable(&"it contains no Kubernetes objects"))?;
     let keys = read_keys(find_api_server(node).as_ref()).unwrap_or_default();
     let objects = StoredObjects::read(&database, &keys, None).map_err(|error| unreadable(&error))?.settings();
     let objects = objects.map_err(|key| unreadable(&format!("this node's encryption keys do not decrypt {key}")))?;

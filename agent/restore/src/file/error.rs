@@ -17,36 +17,37 @@ pub enum FileRestoreError {
     Volume(#[from] DataVolumeError),
     #[error(transparent)]
     Copy(#[from] PartialFileError),
-    #[error("{path} is not a sound snapshot of etcd: {source}", path = .path.display())]
+    #[error("{path} is not a valid etcd snapshot: {source}", path = .path.display())]
     Unsound { path: PathBuf, source: SnapshotError },
     #[error(
-        "{path} is an inconsistent (torn) copy of etcd's member/snap/db, as copies made while etcd runs are: \
-         {source}. Copy it again with etcd stopped, or take a snapshot",
+        "{path} is an inconsistent (torn) copy of etcd's member/snap/db, which happens if the file is copied while \
+         etcd is running: {source}. Copy it again with etcd stopped, or take a snapshot",
         path = .path.display()
     )]
     TornCopy { path: PathBuf, source: SnapshotError },
     #[error(
-        "{path} is a complete, sound etcd database, but lacks the SHA-256 at the end of a snapshot, like a copy of \
-         member/snap/db: pass --skip-hash-check to restore it",
+        "{path} is a complete and intact etcd database, but does not end with a SHA-256 checksum as a snapshot does. \
+         This is normal for a copy of member/snap/db. To restore it, pass --skip-hash-check",
         path = .0.display()
     )]
     NoChecksum(PathBuf),
     #[error("{path} cannot be verified: {reason}", path = .path.display())]
     Unproven { path: PathBuf, reason: &'static str },
-    #[error("{path} is not an order that this version of lifeboat can read: {source}", path = .path.display())]
+    #[error("{path} is not an order file that this version of lifeboat can read: {source}", path = .path.display())]
     BadOrder { path: PathBuf, source: DocumentError },
     #[error(
-        "{path} has no order file beside it: stage it with `lifeboat etcd restore`, so that every master restores the \
-         same way",
+        "{path} has no order file next to it: stage the snapshot with `lifeboat etcd restore`, so that all \
+         control-plane nodes restore it with the same parameters",
         path = .0.display()
     )]
     NoOrder(PathBuf),
     #[error(transparent)]
     Order(#[from] OrderError),
     #[error(
-        "this order was carried out here already. If you only missed the end of that, this master is done: go on \
-         with the others. To restore the same file a second time, start on the first master with --replace-order, \
-         because a cluster token must not be used twice. Every master needs the new order before etcd starts anywhere"
+        "this node was already restored with this order file. If you only missed the result, this node is done: \
+         continue with the other nodes. To restore the same snapshot a second time, start again on the first node with \
+         --replace-order, because a cluster token must not be reused. Every control-plane node needs the new order \
+         file before etcd starts on any of them"
     )]
     DoneBefore,
     #[error("{0}")]
@@ -59,10 +60,10 @@ pub enum FileRestoreError {
     ReadBack(String),
     #[error(
         "the restore was interrupted and the restored data was damaged. The old data is back in place, and etcd is \
-         kept from starting: restore again with the same file and order"
+         prevented from starting. Run the restore again with the same snapshot and order file"
     )]
     DidNotLast,
-    #[error("stopped before the data was swapped; the restore begins again at the next start")]
+    #[error("stopped before the data was swapped; the restore is retried at the next start")]
     Interrupted,
 }
 

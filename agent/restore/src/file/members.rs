@@ -118,25 +118,27 @@ fn members_of_file(
     }
     let mut doubts = Vec::new();
     if !sources.file.is_sure && !voters.is_empty() {
-        doubts.push("it does not say who votes, which is common for clusters created with etcd 3.4".to_owned());
+        doubts.push(
+            "it does not record which members vote, which is common for clusters created with etcd 3.4".to_owned(),
+        );
     }
     let nameless = labels(voters.iter().filter(|member| member.name.is_empty()));
     if !nameless.is_empty() {
         doubts.push(format!(
-            "{nameless}: listed without a name, which etcd 3.5.1 to 3.5.19 does to members that joined later"
+            "{nameless}: listed without a name, which happens with etcd 3.5.1 to 3.5.19 for members that joined later"
         ));
     }
     let strangers = others.iter().filter(|other| !voters.iter().any(|voter| is_same_machine(voter, other)));
     let strangers = labels(strangers);
     if !strangers.is_empty() {
-        doubts.push(format!("{strangers}: listed without a vote, so either removed long ago or still joining"));
+        doubts.push(format!("{strangers}: listed as non-voting, so either removed long ago or still joining"));
     }
     let is_known = |one: &[MemberAddress], other: &[MemberAddress]| {
         one.iter().all(|member| other.iter().any(|other| is_same_member(member, other)))
     };
     if let Some(here) = here.filter(|here| !is_known(here, &voters) || !is_known(&voters, here)) {
         let here = here.iter().map(pair).collect::<Vec<_>>().join(" ");
-        doubts.push(format!("this master's etcd knew other members last: {here}"));
+        doubts.push(format!("this node's etcd data lists different members: {here}"));
     }
     if doubts.is_empty() {
         // `etcdctl snapshot restore` without flags leaves a cluster of one that is listed where no peer can reach it
@@ -196,7 +198,7 @@ fn as_etcd_takes_them(mut members: Vec<MemberAddress>) -> Result<Vec<MemberAddre
     for member in &mut members {
         if member.name.is_empty() || member.name.contains(['=', ',']) || member.peer_urls.is_empty() {
             return refused(format!(
-                "{:?} at {:?} needs a name without = and commas, and a peer URL",
+                "member {:?} at {:?} needs a peer URL, and a name that contains no \"=\" or \",\"",
                 member.name, member.peer_urls
             ));
         }
@@ -206,11 +208,11 @@ fn as_etcd_takes_them(mut members: Vec<MemberAddress>) -> Result<Vec<MemberAddre
     for (at, member) in members.iter().enumerate() {
         let before = members.get(..at).unwrap_or_default();
         if before.iter().any(|other| other.name == member.name) {
-            return refused(format!("two members are called {}: start each with its own --name first", member.name));
+            return refused(format!("two members are named {}: first start each with its own --name", member.name));
         }
         let has = |url: &&String| before.iter().any(|other| is_among(url, &other.peer_urls));
         if let Some(url) = member.peer_urls.iter().find(has) {
-            return refused(format!("two members have the peer URL {url}"));
+            return refused(format!("two members have the same peer URL {url}"));
         }
     }
     Ok(members)

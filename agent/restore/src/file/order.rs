@@ -21,85 +21,90 @@ const FIRST_REVISION: i64 = 1;
 
 pub type FileOrderDocument = Envelope<FileOrder>;
 
-/// What every master must use alike.
+/// The order file: the parameters of a restore from a file, which must be identical on all control-plane nodes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(rename = "Order")]
 pub struct FileOrder {
-    /// The file.
+    /// The snapshot file to restore.
     pub snapshot: OrderSnapshot,
-    /// Token of the new cluster: never one that was used before, or members that were not restored could join.
+    /// Token of the new cluster. It is never reused, so that members that were not restored cannot join.
     pub token: String,
-    /// First revision of the new cluster; the same on all, whatever the snapshot's revision is.
+    /// First revision of the new cluster. It is the same on all nodes, regardless of the snapshot's revision.
     pub bump_to: i64,
-    /// Members of the new cluster, by name.
+    /// Members of the new cluster, sorted by name.
     pub members: Vec<MemberAddress>,
-    /// When it was minted.
+    /// When the order file was created.
     #[schemars(with = "String")]
     pub minted: Timestamp,
 }
 
-/// The file that is restored.
+/// The snapshot file that is restored.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct OrderSnapshot {
-    /// SHA-256 of the whole file, hex.
+    /// SHA-256 of the whole file, in hexadecimal.
     pub sha256: String,
-    /// Bytes of the file.
+    /// Size of the file in bytes.
     pub size_bytes: u64,
-    /// Its newest revision.
+    /// Newest revision in the snapshot.
     pub revision: i64,
-    /// Identity of its content.
+    /// Hash of the keys and values in the snapshot.
     pub content_hash: String,
-    /// Version of etcd that wrote it, `3.6`; absent where the file does not say.
+    /// Minor version of the etcd that wrote the snapshot, such as `3.6`. Absent if the snapshot does not record it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub etcd: Option<EtcdMinorVersion>,
-    /// Alarms in it; they come back to life with the restore.
+    /// Number of alarms in the snapshot. They become active again when it is restored.
     pub alarms: u64,
 }
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OrderError {
     #[error(
-        "this master's etcd is {own}, which is not among the members of the restore ({members}). Either the file is \
-         of another cluster, or a master has joined, left or moved since. If the file is the right one, create the \
-         order with --member NAME=PEERURL for each master, and with --replace-order if there is one already"
+        "this node's etcd member is {own}, which is not one of the members to restore ({members}). Either the snapshot \
+         is from another cluster, or a control-plane node has joined, left or changed its address since the snapshot \
+         was taken. If the snapshot is the right one, create the order file with --member NAME=PEERURL for each \
+         control-plane node. Add --replace-order if an order file already exists"
     )]
     NotAMember { own: String, members: String },
     #[error(
-        "this master's etcd is {own} in its manifest, but {listed} in the list of members. If the list is right, \
-         correct --initial-advertise-peer-urls in the manifest. If the manifest is right, create the order with \
-         --member NAME=PEERURL for each master, and with --replace-order if there is one already"
+        "this node's etcd member is {own} in its manifest, but {listed} in the list of members. If the list is right, \
+         correct --initial-advertise-peer-urls in the manifest. If the manifest is right, create the order file with \
+         --member NAME=PEERURL for each control-plane node. Add --replace-order if an order file already exists"
     )]
     Moved { own: String, listed: String },
     #[error(
-        "only {first} creates the order, so that all masters use the same one: run this on {first} first, then copy \
-         the order file that it writes to this master and pass it with --order. If {first} is gone for good, pass \
-         --lost {first} and name every remaining master with --member NAME=PEERURL. The first of those then creates \
-         the order, and {first} must not come back before its disk is wiped"
+        "only {first} creates the order file, so that all control-plane nodes use the same one. Run this command on \
+         {first} first, then copy the order file that it writes to this node and pass it with --order. If {first} is \
+         permanently lost, pass --lost {first} and specify every remaining node with --member NAME=PEERURL. The first \
+         of those nodes by name then creates the order file, and {first} must not be started again until its disk is \
+         wiped"
     )]
     NotTheFirst { first: String },
-    #[error("the file has SHA-256 {found}, the order is for {expected}: every master needs the same file")]
+    #[error(
+        "the snapshot has SHA-256 {found}, but the order file is for SHA-256 {expected}: every control-plane node \
+         needs the same snapshot file"
+    )]
     OtherFile { found: String, expected: String },
     #[error(
-        "{0} would be left out, and a master that is left out and still has its data would run a second cluster. Name \
-         every master with --member NAME=PEERURL, and pass --lost NAME for each that is gone for good or was renamed; \
-         for a member without a name, use its peer URL"
+        "{0} would be left out of the restore. A node that is left out and still has its data would run a second \
+         cluster. Specify every control-plane node with --member NAME=PEERURL, and pass --lost NAME for each member \
+         that is permanently lost or was renamed. For a member without a name, use its peer URL"
     )]
     LeftOut(String),
     #[error(
-        "the file does not show reliably who the masters are ({doubts}). Nothing is restored until you name the \
-         current masters, each by its etcd member name: {flags}"
+        "the etcd members cannot be determined reliably from the snapshot ({doubts}). Nothing is restored until you \
+         specify the current control-plane nodes, each by its etcd member name: {flags}"
     )]
     Unsettled { doubts: String, flags: String },
-    #[error("etcd would reject this list of members: {0}; name every master with --member NAME=PEERURL")]
+    #[error("etcd would reject this list of members: {0}; specify every control-plane node with --member NAME=PEERURL")]
     RefusedByEtcd(String),
-    #[error("the file is a snapshot of an etcd in which nothing was ever written: there is nothing to restore")]
+    #[error("the snapshot is from an etcd to which nothing was ever written: there is nothing to restore")]
     Empty,
-    #[error("the file lists no members: give --member NAME=PEERURL for each master")]
+    #[error("the snapshot lists no members: pass --member NAME=PEERURL for each control-plane node")]
     NoMembers,
-    #[error("the highest revision seen, {0}, is too large: the restored etcd could not continue above it")]
+    #[error("the highest revision seen, {0}, is too large: the restored etcd could not start at a higher revision")]
     RevisionTooHigh(i64),
 }
 

@@ -14,59 +14,59 @@ use serde::{Deserialize, Serialize};
 /// Mode of the file: no secret is in it.
 const MODE: u32 = 0o644;
 
-/// How far a restore came.
+/// The state of a restore from a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[schemars(rename = "State")]
 pub enum FileRestorePhase {
-    /// The file is being proven and unpacked; the old data is untouched.
+    /// The snapshot file is being verified and unpacked. The old data is unchanged.
     Staging,
-    /// The new data is whole and takes the place of the old; goes on at the next start, whatever happens.
+    /// The restored data is complete and is replacing the old data. If interrupted, this continues at the next start.
     Swapping,
-    /// The new data is in place.
+    /// The restored data is in place.
     Restored,
-    /// It was not done; the old data is untouched.
+    /// The restore failed. The old data is unchanged.
     Failed,
-    /// It was taken back before it was done.
+    /// The restore was cancelled before it completed.
     Aborted,
 }
 
-/// What became of a restore.
+/// The result of a restore from a file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "RestoreResult")]
 pub struct FileRestoreResult {
-    /// Version of this document.
+    /// Format version of this document.
     pub format_version: String,
-    /// How far it came.
+    /// The state of the restore.
     pub state: FileRestorePhase,
-    /// Digest of the order; the same on every master.
+    /// Digest of the order file. It is the same on every control-plane node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub order_digest: Option<String>,
-    /// Its beginning, for people.
+    /// The first digits of the digest, for comparing nodes manually.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub code: Option<String>,
-    /// Id of the new cluster.
+    /// ID of the new etcd cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_id: Option<String>,
     /// First revision of the new cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<i64>,
-    /// What happened, in words.
+    /// Human-readable description of what happened.
     pub message: String,
-    /// Where the old data is, relative to the data directory.
+    /// Path of the old data, relative to the data directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub old_data: Option<PathBuf>,
-    /// Name of the directory beside a separate WAL that holds the old one.
+    /// If etcd has a separate WAL directory, the name of the directory next to it that contains the old WAL.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub old_wal: Option<PathBuf>,
-    /// When it began.
+    /// When the restore started.
     #[schemars(with = "String")]
     pub start_time: Timestamp,
-    /// When it ended.
+    /// When the restore finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub completion_time: Option<Timestamp>,
-    /// What was done once etcd served again, such as disarming alarms that the snapshot held; absent until then.
+    /// What was done after etcd started serving again, such as clearing alarms from the snapshot. Absent until then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after_start: Option<String>,
 }
@@ -122,7 +122,8 @@ pub fn read_last_restore(volume: &Path) -> Option<LastRestore> {
             ref_: "unknown".to_owned(),
             outcome: "Unknown".to_owned(),
             message: format!(
-                "{} cannot be read: {error}; retention deletes no backup until this file is readable or removed",
+                "{} cannot be read: {error}; retention does not delete any backups until this file is readable or \
+                 removed",
                 path.display()
             ),
             ..LastRestore::default()

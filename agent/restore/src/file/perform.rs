@@ -99,7 +99,7 @@ fn read_volume(
 }
 
 fn exists(path: &Path) -> Result<bool, FileRestoreError> {
-    Ok(none_if_missing(path.symlink_metadata()).map_err(FileRestoreError::disk("looked at", path))?.is_some())
+    Ok(none_if_missing(path.symlink_metadata()).map_err(FileRestoreError::disk("inspected", path))?.is_some())
 }
 
 /// When something cannot be read, nothing may be started.
@@ -189,8 +189,8 @@ impl<'r> FileRestoreRun<'r> {
                 FileRestoreStep::Hold => return Ok(FileRestoreOutcome::Held),
                 FileRestoreStep::Contradiction => {
                     return Err(DataVolumeError::Layout(format!(
-                        "neither the old data nor the restored data is in place below {}: somebody moved them; put \
-                         them back by hand",
+                        "neither the old data nor the restored data is in place in {}: the directories were moved by \
+                         something other than this restore. Move them back manually",
                         self.job.place.data_dir.display()
                     ))
                     .into());
@@ -236,7 +236,7 @@ impl<'r> FileRestoreRun<'r> {
         if let Some(journal) = &mut self.journal {
             return Ok(journal.append(record)?);
         }
-        let words = "the new data takes the place of the old";
+        let words = "replacing the old data with the restored data";
         self.result(FileRestorePhase::Swapping, words).write(&self.job.place.result())?;
         let root = &self.trees.directory().root;
         begin_journal(root, &[record])?;
@@ -247,21 +247,21 @@ impl<'r> FileRestoreRun<'r> {
     fn stage(&self, say: &mut dyn FnMut(&str)) -> Result<(), FileRestoreError> {
         let Self { job: FileRestoreJob { place, tools, proven, stop }, id, order, digest, trees, .. } = self;
         let file = place.restore_db();
-        if !file.symlink_metadata().map_err(FileRestoreError::disk("looked at", &file))?.is_file() {
+        if !file.symlink_metadata().map_err(FileRestoreError::disk("inspected", &file))?.is_file() {
             return Err(DataVolumeError::Layout(format!("{} is not a regular file", file.display())).into());
         }
         if was_restored(place, id)? {
             return Err(FileRestoreError::DoneBefore);
         }
-        say(&format!("restoring {} with order {}", file.display(), short_code(digest)));
-        self.result(FileRestorePhase::Staging, "the file is being proven and unpacked").write(&place.result())?;
+        say(&format!("restoring {} (order file code {})", file.display(), short_code(digest)));
+        self.result(FileRestorePhase::Staging, "verifying and unpacking the snapshot file").write(&place.result())?;
         check_exchangeable(place)?;
         let proven = match proven {
             Some(proven) => proven.clone(),
             None => prove_snapshot(&file, stop, |_| Ok(()))?,
         };
         order.check(&place.own, &proven.sha256)?;
-        say(&format!("the file is whole and sound: revision {}", proven.database.revision));
+        say(&format!("the snapshot file is complete and intact: revision {}", proven.database.revision));
         crash_point(CrashPoint::FileIsProven);
         let minor = decide_tool(order.snapshot.etcd, tools.server).map_err(FileRestoreError::Version)?;
         let tool = find_restore_tool(&tools.directory, minor).map_err(FileRestoreError::NoTool)?;

@@ -101,7 +101,7 @@ pub fn prove_kept_file(
     mut also: impl FnMut(&[u8]) -> Result<(), FileRestoreError>,
 ) -> Result<ProvenFile, FileRestoreError> {
     let mut file = File::open(path).map_err(FileRestoreError::disk("opened", path))?;
-    let size = file.metadata().map_err(FileRestoreError::disk("looked at", path))?.len();
+    let size = file.metadata().map_err(FileRestoreError::disk("inspected", path))?.len();
     let mut head = Vec::new();
     file.by_ref().take(HEAD).read_to_end(&mut head).map_err(FileRestoreError::disk("read", path))?;
     let found = head.clone();

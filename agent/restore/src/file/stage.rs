@@ -78,7 +78,7 @@ fn try_staging(staging: &StagingJob<'_>, say: &mut dyn FnMut(&str)) -> Result<()
     sync_directory(&directory.staging())?;
     sync_directory(&directory.root)?;
     check_result(staging)?;
-    say(&format!("the restored data is complete and verified, {:.1} s", begun.elapsed().as_secs_f32()));
+    say(&format!("the restored data is complete and verified (took {:.1} s)", begun.elapsed().as_secs_f32()));
     Ok(())
 }
 
@@ -167,18 +167,18 @@ fn read_label(path: &Path) -> Option<Vec<u8>> {
 
 /// Gives a tree its owner, modes and SELinux label, and syncs it.
 pub fn hand_to_owner(path: &Path, owner: DataOwner, label: Option<&[u8]>) -> Result<(), FileRestoreError> {
-    let metadata = path.symlink_metadata().map_err(FileRestoreError::disk("looked at", path))?;
+    let metadata = path.symlink_metadata().map_err(FileRestoreError::disk("inspected", path))?;
     if metadata.is_dir() {
         for entry in std::fs::read_dir(path).map_err(FileRestoreError::disk("read", path))? {
             hand_to_owner(&entry.map_err(FileRestoreError::disk("read", path))?.path(), owner, label)?;
         }
         let mode = std::fs::Permissions::from_mode(0o700);
-        std::fs::set_permissions(path, mode).map_err(FileRestoreError::disk("given its mode", path))?;
+        std::fs::set_permissions(path, mode).map_err(FileRestoreError::disk("assigned its permissions", path))?;
     }
     owner.apply_to(path)?;
     if let Some(label) = label {
         rustix::fs::setxattr(path, "security.selinux", label, rustix::fs::XattrFlags::empty())
-            .map_err(|error| FileRestoreError::disk("given its label", path)(error.into()))?;
+            .map_err(|error| FileRestoreError::disk("assigned its SELinux label", path)(error.into()))?;
     }
     Ok(sync_directory(path)?)
 }
@@ -191,17 +191,17 @@ fn check_result(staging: &StagingJob<'_>) -> Result<(), FileRestoreError> {
     };
     if cluster != order.cluster_id() || Some(member) != order.member_id(&place.own.name) {
         return differs(format!(
-            "it is member {member} of cluster {cluster}, but the order is for cluster {}",
+            "it is member {member} of cluster {cluster}, but the order file is for cluster {}",
             order.cluster_id()
         ));
     }
     let made = prove_database(&directory.staged_member().join("snap/db"), stop)?;
     let listed: BTreeSet<&str> = made.members.iter().map(|member| member.name.as_str()).collect();
     if listed != order.members.iter().map(|member| member.name.as_str()).collect() {
-        return differs("it lists other members than the order".to_owned());
+        return differs("its members differ from those in the order file".to_owned());
     }
     if made.revision != order.bump_to {
-        return differs(format!("its revision is {}, but the order says {}", made.revision, order.bump_to));
+        return differs(format!("its revision is {}, but the order file specifies {}", made.revision, order.bump_to));
     }
     let rest = made.content_hash.minus(proven.database.content_hash);
     if made.revisions != proven.database.revisions + 1 || !is_bump(rest, made.revision) {

@@ -9,7 +9,8 @@ pub fn decide_tool(
     let tool = match (file, server) {
         (None, None) => {
             return Err(
-                "neither the file nor this master shows which version of etcd to restore for: pass --etcd-version"
+                "the etcd version to restore for cannot be determined from the snapshot or from this node: pass \
+                 --etcd-version"
                     .to_owned(),
             );
         }
@@ -17,21 +18,21 @@ pub fn decide_tool(
         (Some(file), Some(server)) if server == file || server == file.next() => server,
         (Some(file), Some(server)) if server < file => {
             return Err(format!(
-                "the file is of etcd {file} and this master runs etcd {server}, which cannot read newer data: run \
-                 etcd {file} first"
+                "the snapshot is from etcd {file}, but this node runs etcd {server}, which cannot read data from a \
+                 newer version: upgrade to etcd {file} first"
             ));
         }
         (Some(file), Some(server)) => {
             return Err(format!(
-                "the file is of etcd {file} and this master runs etcd {server}: etcd only reads data of its own minor \
-                 version and of the one before, so run etcd {} first",
+                "the snapshot is from etcd {file}, but this node runs etcd {server}. etcd can only read data from its \
+                 own minor version and the previous one, so run etcd {} first",
                 file.next()
             ));
         }
     };
     if tool < EtcdMinorVersion::OLDEST {
         return Err(format!(
-            "etcd {tool} is older than {}, the oldest that lifeboat restores",
+            "etcd {tool} is older than {}, the oldest version that Lifeboat can restore",
             EtcdMinorVersion::OLDEST
         ));
     }
@@ -53,7 +54,7 @@ mod tests {
         assert_eq!(decide_tool(minor("3.5"), None), Ok(minor("3.5").unwrap()));
         assert_eq!(decide_tool(None, minor("3.6")), Ok(minor("3.6").unwrap()));
         for (file, server, words) in [
-            (minor("3.6"), minor("3.5"), "run etcd 3.6 first"),
+            (minor("3.6"), minor("3.5"), "upgrade to etcd 3.6 first"),
             (minor("3.5"), minor("3.7"), "run etcd 3.6 first"),
             (minor("3.4"), minor("3.4"), "oldest"),
             (None, None, "--etcd-version"),

@@ -17,8 +17,8 @@ use super::error::FileRestoreError;
 /// be this member's last data.
 pub(super) fn void_rejoin(place: &EtcdDirectories, directory: &StagingArea) -> Result<(), FileRestoreError> {
     if let Err(error) = adopt_released_run(place) {
-        tracing::warn!(%error, "the files of an unfinished re-initialisation could not be taken over; they are moved \
-                                aside unchanged");
+        tracing::warn!(%error, "the files of an unfinished re-initialisation could not be converted to the current \
+            format; they are moved aside unchanged");
         set_aside(&place.rejoin_directory(), &directory.old_rejoin())?;
         if let (Some(from), Some(to)) = (released_wal(place), &directory.old_rejoin_wal) {
             set_aside(&from, to)?;
@@ -31,7 +31,9 @@ pub(super) fn void_rejoin(place: &EtcdDirectories, directory: &StagingArea) -> R
         begun = run.asked()?.filter(|asked| asked.by_command).map(|asked| asked.time).or(begun);
     }
     if let Some(begun) = begun {
-        let words = "all members were restored from a file, this one too: nothing is left to be done".to_owned();
+        let words =
+            "all members, including this one, were restored from a file, so the re-initialisation is no longer needed"
+                .to_owned();
         let result = CommandResult::new(REINITIALIZE, CommandOutcome::Failed, words, begun, now);
         result.write(&place.command_result())?;
         if let Err(error) = crashsafe::remove_file(&place.command()) {

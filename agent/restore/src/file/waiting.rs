@@ -12,16 +12,16 @@ use super::perform::read_pending;
 pub fn find_pending_operation(place: &EtcdDirectories) -> Result<Option<String>, FileRestoreError> {
     if is_rejoining(place) {
         return Ok(Some(
-            "this master's member is being re-initialised: wait until that has finished (`lifeboat etcd status`). If \
-             it is waiting for another member that is gone for good, restore all masters from a file with `lifeboat \
-             etcd restore`, which replaces the re-initialisation"
+            "this node's etcd member is being re-initialised: wait until that has finished (check with `lifeboat etcd \
+             status`). If it is waiting for another member that is permanently lost, restore all control-plane nodes \
+             from a file with `lifeboat etcd restore`, which replaces the re-initialisation"
                 .to_owned(),
         ));
     }
     Ok(match read_pending(place)? {
         PendingRestore::Nothing => None,
         PendingRestore::Staged | PendingRestore::Held | PendingRestore::Exchanging => Some(
-            "a restore from a file waits on this master: see `lifeboat etcd restore --status`, or cancel it with \
+            "a restore from a file is pending on this node: see `lifeboat etcd restore --status`, or cancel it with \
              `lifeboat etcd restore --abort`"
                 .to_owned(),
         ),

@@ -71,7 +71,7 @@ impl KnownStores {
                 match timeout_at(silent_at, read).await {
                     Ok(Ok(found)) => return Some(found),
                     Ok(Err(error)) => {
-                        tracing::debug!(location = %path.display(), %error, "orders cannot be read");
+                        tracing::debug!(location = %path.display(), %error, "restore requests cannot be read");
                         if Instant::now() + LOOK_AGAIN >= silent_at {
                             return None;
                         }
@@ -206,6 +206,8 @@ async fn ask_peers(site: &RestoreHost, directory: &GuardDirectory) -> Vec<EtcdCl
     let answers = join_all(peers.iter().map(|url| fetch_peer_cluster(url, site.node.tls()))).await;
     answers
         .into_iter()
-        .filter_map(|answer| answer.inspect_err(|error| tracing::debug!(%error, "a peer")).ok())
+        .filter_map(|answer| {
+            answer.inspect_err(|error| tracing::debug!(%error, "the cluster ID of a peer could not be read")).ok()
+        })
         .collect()
 }

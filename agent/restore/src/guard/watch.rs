@@ -79,8 +79,8 @@ impl GuardWatch {
                 Ok(GuardState::Free | GuardState::Nothing) => EVERY,
                 Err(error) => {
                     if self.trouble.is_news(error) {
-                        tracing::warn!(%error, "the guard cannot tell whether this master's etcd data is current; it \
-                                                changes nothing");
+                        tracing::warn!(%error, "the guard cannot determine whether this node's etcd data is up to \
+                            date, so it changes nothing");
                     }
                     EVERY
                 }
@@ -101,7 +101,7 @@ impl GuardWatch {
         let site = match found.and_then(|site| site.need_static_pods().map(|()| site)) {
             Ok(site) => site,
             Err(error) if error.exit_code() == 4 => {
-                tracing::debug!(%error, "nothing to guard");
+                tracing::debug!(%error, "this node has no etcd for the guard to protect");
                 return Ok(GuardState::Nothing);
             }
             Err(error) => return Err(error),
@@ -110,7 +110,7 @@ impl GuardWatch {
             return_etcd_manifest(&site, &self.directory)?;
         }
         if let Some(who) = find_active_operation(&site)? {
-            tracing::debug!(who, "decides what runs here");
+            tracing::debug!(who, "the guard is idle while another operation controls this node");
             return Ok(GuardState::Theirs);
         }
         let found = gather_evidence(&site, &self.directory, &mut self.stores, &wanted.cluster).await?;
@@ -160,10 +160,12 @@ impl GuardWatch {
         }
         let directory = self.directory.clone();
         match blocking(move || return_manifests(&site, &directory)).await? {
-            ManifestReturn::All => tracing::info!(since = %held.since, "etcd and API server are no longer held"),
-            ManifestReturn::SetUpAnew => tracing::info!(
-                "this master was set up again from scratch; the guard no longer holds its etcd and API server"
-            ),
+            ManifestReturn::All => {
+                tracing::info!(since = %held.since, "the guard has released etcd and the API server")
+            }
+            ManifestReturn::SetUpAnew => {
+                tracing::info!("this node was reinstalled, so the guard no longer holds its etcd and API server")
+            }
         }
         Ok(GuardState::Free)
     }
@@ -199,26 +201,28 @@ async fn blocking<T: Send + 'static>(
 }
 
 fn words_of(reason: HoldReason, order: Option<&Order>) -> String {
-    let held = "etcd and API server of this master are HELD by lifeboat-guard";
-    let restore = order.map(|order| format!("restore {} of {}", order.restore_id, order.time)).unwrap_or_default();
-    let rejoin = "re-initialise it from the other masters: `lifeboat etcd-pod install --endpoint \
-                  https://OTHER-MASTER:2379` unless the supervisor is installed already, then `lifeboat etcd \
-                  reinitialize --wait` (docs/how-to/after-a-restore.md)";
-    let overrule = "Only if the other masters are back on the same data as this one, start it with `lifeboat restore \
-                    guard overrule`";
+    let held = "etcd and the API server on this node are HELD by lifeboat-guard";
+    let restore =
+        order.map(|order| format!("restore {}, started at {}", order.restore_id, order.time)).unwrap_or_default();
+    let rejoin = "To rejoin this node to the cluster, run `lifeboat etcd-pod install --endpoint \
+                  https://OTHER-NODE:2379` (skip this if the supervisor is already installed), then `lifeboat member \
+                  repair`; see docs/how-to/after-a-restore.md";
+    let overrule = "Only if the other control-plane nodes were reverted to the same data as this node, start it with \
+                    `lifeboat restore guard overrule` instead";
     match reason {
         HoldReason::Sleeper => format!(
-            "{held}: the cluster was restored while this master was off ({restore}), so its data is outdated. To \
-             make it a member again, {rejoin}. {overrule}"
+            "{held}: the cluster was restored while this node was down ({restore}), so this node's data is outdated. \
+             {rejoin}. {overrule}"
         ),
         HoldReason::LostUndecided => format!(
-            "{held}: {restore} is under way and calls this master lost. The guard checks every few seconds; when that \
-             restore has ended, this master starts, or `lifeboat restore status` says what to do"
+            "{held}: a restore that declares this node as lost is in progress ({restore}). The guard checks every few \
+             seconds. When the restore has finished, either this node starts, or `lifeboat restore list` shows what to \
+             do"
         ),
         HoldReason::PeersElsewhere | HoldReason::Asking => format!(
-            "{held}: the other masters run another cluster than the one in this master's data directory, so they were \
-             restored while this master was off; the location could not confirm that. To make it a member again, \
-             {rejoin}. {overrule}"
+            "{held}: the other control-plane nodes run a different etcd cluster from the one in this node's data \
+             directory. This indicates that they were restored while this node was down, although the location could \
+             not confirm it. {rejoin}. {overrule}"
         ),
     }
 }

@@ -112,12 +112,12 @@ async fn a_master_that_slept_is_held_until_it_has_the_data_of_the_others() {
     assert_eq!(master.watch.look().await.unwrap(), GuardState::Free);
     let board = master.order(Some(&author())).await;
     assert_eq!(master.watch.look().await.unwrap(), GuardState::Held);
-    assert!(master.followed() == 0 && master.held().contains("calls this master lost"), "{}", master.held());
+    assert!(master.followed() == 0 && master.held().contains("declares this node as lost"), "{}", master.held());
     decide(&board, RestoreVerdict::Commit).await;
     for _ in 0..2 {
         assert_eq!(master.watch.look().await.unwrap(), GuardState::Held);
         // Without a supervisor the second is refused on a master that is held.
-        for command in ["lifeboat etcd-pod install --endpoint", "lifeboat etcd reinitialize"] {
+        for command in ["lifeboat etcd-pod install --endpoint", "lifeboat member repair"] {
             assert!(master.held().contains(command), "{}", master.held());
         }
     }

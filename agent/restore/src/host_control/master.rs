@@ -189,7 +189,7 @@ impl MasterHostControl {
 
     async fn take_safety(&self, stop: &CancellationToken) -> EffectResult {
         let Some(safety) = &self.safety else {
-            return Err(permanent_error("only the master that started the restore takes the safety backup"));
+            return Err(permanent_error("only the node that started the restore takes the safety backup"));
         };
         let taken = safety.take(stop).await?;
         taken.write(&self.trees.directory().root).map_err(transient_error)?;
@@ -258,8 +258,8 @@ impl HostControl for MasterHostControl {
             // Once it may have been decided that this data stays, it is started for as long as it takes.
             if journal.phase() == ProtocolPhase::Serving && self.falls >= MOST_FALLS {
                 return Err(permanent_error(format!(
-                    "the restored etcd exited {MOST_FALLS} times: its log says why (`crictl logs`; on Kublr \
-                     `journalctl -u lifeboat-restore`)"
+                    "the restored etcd exited {MOST_FALLS} times: check its log for the cause (`crictl logs`; on \
+                     Kublr, `journalctl -u lifeboat-restore`)"
                 )));
             }
         }
@@ -288,8 +288,8 @@ impl MasterHostControl {
         match placed.filter(|placed| *placed != self.order.old_cluster_id) {
             None => Ok(()),
             Some(placed) => Err(permanent_error(format!(
-                "this master's data now belongs to etcd cluster {placed}, not to the cluster that this restore \
-                 replaces: it was restored by other means in the meantime"
+                "this node's data now belongs to etcd cluster {placed}, not to the cluster that this restore replaces: \
+                 it was restored by other means in the meantime"
             ))),
         }
     }

@@ -30,7 +30,7 @@ pub struct ExpectedService {
 pub async fn fetch_served_facts(client: &MemberClient, expected: ExpectedService) -> Result<ServedFacts, String> {
     let ExpectedService { revision, members, before, within } = expected;
     let asked = tokio::time::timeout(ANSWERS_WITHIN, fetch_member(client)).await;
-    let status = asked.map_err(|_| "etcd does not answer yet".to_owned())?.map_err(|error| error.to_string())?;
+    let status = asked.map_err(|_| "etcd is not responding yet".to_owned())?.map_err(|error| error.to_string())?;
     if !status.has_leader() {
         return Err("etcd has no leader yet".to_owned());
     }

@@ -94,7 +94,8 @@ async fn fetch(
     let found = manifests.fetch(&backup.backup_id).await.map_err(of_manifest)?.manifest;
     if found.snapshot.sha256 != backup.sha256 {
         return Err(permanent_error(format!(
-            "the manifest.json of {} names another snapshot than the order: check who has write access to the location",
+            "the manifest.json of backup {} describes a different snapshot from the one in the restore request: check \
+             who has write access to the location",
             backup.backup_id
         )));
     }
@@ -108,7 +109,9 @@ async fn fetch(
         && proven.database.content_hash.to_string() == backup.content_hash
         && proven.database.revision == backup.revision;
     if !is_ordered {
-        return Err(permanent_error(format!("the object {key} is not the snapshot that the order names")));
+        return Err(permanent_error(format!(
+            "the object {key} is not the snapshot that the restore request specifies"
+        )));
     }
     Ok(proven)
 }

@@ -72,7 +72,7 @@ impl AdministratorChannel for HostAdministratorChannel {
             ExecutorNotice::Trouble(words) => _ = self.progress.trouble(words),
             ExecutorNotice::GivesUp(words) => self.progress.gives_up(words),
             ExecutorNotice::Recorded(record) => {
-                tracing::info!(?record, "recorded");
+                tracing::info!(?record, "recorded in the restore journal");
                 crash_point(format_args!("Recorded({record:?})"));
                 match record {
                     JournalRecord::ReleaseGranted => self.remove_request(RELEASE),
@@ -80,7 +80,7 @@ impl AdministratorChannel for HostAdministratorChannel {
                     JournalRecord::Resumed => {
                         self.remove_request(SURRENDER);
                         if let Err(error) = ManualDecision::of(&self.root).forget() {
-                            tracing::warn!(%error, "files of a manual decision were not removed");
+                            tracing::warn!(%error, "the files of a manual decision could not be removed");
                         }
                     }
                     _ => {}

@@ -106,7 +106,7 @@ pub async fn run_on_host(given: &NodeArguments, arguments: &[&str]) -> Result<()
         return Ok(());
     }
     let words = String::from_utf8_lossy(&output.stderr);
-    Err(HostRestoreError::Failed(format!("a systemd unit could not be started on this master: {}", words.trim())))
+    Err(HostRestoreError::Failed(format!("a systemd unit could not be started on this node: {}", words.trim())))
 }
 
 async fn launch_unit(site: &RestoreHost, work: ExecutorKind, id: &RestoreId) -> Result<(), HostRestoreError> {

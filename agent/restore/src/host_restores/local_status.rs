@@ -21,18 +21,18 @@ use super::progress::{ExecutorProgress, read_give_up_reason};
 use super::restore_host::RestoreHost;
 use crate::host_control::master::read_after_start;
 
-/// How a restore stands on this master.
+/// The status of a restore on this control-plane node.
 #[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "Standing")]
 pub struct LocalRestoreStatus {
-    /// The restore.
+    /// ID of the restore.
     #[schemars(with = "String")]
     pub restore_id: RestoreId,
     /// Where it is.
     #[serde(skip)]
     pub directory: RestoreDirectory,
-    /// How far it is.
+    /// The phase that the restore has reached on this node.
     pub phase: String,
     /// The same, where the journal could be read.
     #[serde(skip)]
@@ -40,30 +40,30 @@ pub struct LocalRestoreStatus {
     /// Revision that the restored cluster served first.
     #[serde(skip)]
     pub revision: Option<i64>,
-    /// How it ended: `Committed` or `RolledBack`.
+    /// The result of the restore: `Committed` or `RolledBack`.
     #[schemars(with = "Option<String>")]
     pub outcome: Option<Outcome>,
-    /// Why it was not committed.
+    /// Why the restore was not committed.
     pub why: Option<String>,
-    /// What was done about alarms and a full database of the backup once its etcd served, and what is left to people.
+    /// What was done about alarms or a full database after the restored etcd started, and what you still need to do.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub after_start: Option<String>,
-    /// How long the API was away on this master, seconds; nothing where it was not.
+    /// How long the Kubernetes API was down on this node, in seconds. Null if there was no outage.
     pub outage_seconds: Option<u64>,
-    /// What the executor told last.
+    /// The progress that the executor last reported.
     pub progress: Option<ExecutorProgress>,
-    /// Whether an executor works on it.
+    /// Whether an executor is running for this restore.
     pub is_running: bool,
-    /// It has ended here, and its executor has yet to say so in the location.
+    /// Whether the restore has finished on this node, but its outcome has not been written to the location yet.
     pub owes: bool,
-    /// Waits for `lifeboat restore release`.
+    /// Whether the restore waits for `lifeboat restore release` before it starts the control plane.
     pub holds_before_release: bool,
-    /// When it was ordered, by the clock of the master that did.
+    /// When the restore was started, according to the clock of the node that started it.
     #[schemars(with = "Option<String>")]
     pub time: Option<Timestamp>,
-    /// The backup.
+    /// ID of the backup that is restored.
     pub backup_id: Option<String>,
-    /// Members that take part.
+    /// The members that take part in the restore.
     pub members: Vec<String>,
 }
 
@@ -113,9 +113,9 @@ pub fn only_open(site: &RestoreHost, wanted: Option<&RestoreId>) -> Result<Local
         .collect();
     match (open.pop(), open.is_empty()) {
         (Some(only), true) => Ok(only),
-        (None, _) => Err(HostRestoreError::Refused("no such restore is under way on this master".to_owned())),
+        (None, _) => Err(HostRestoreError::Refused("no matching restore is in progress on this node".to_owned())),
         (Some(_), false) => Err(HostRestoreError::Refused(
-            "several restores are under way on this master: choose one with --restore".to_owned(),
+            "several restores are in progress on this node: choose one with --restore".to_owned(),
         )),
     }
 }
@@ -178,9 +178,10 @@ fn words_of(reason: Reason, directory: &RestoreDirectory) -> String {
 fn what_is_left(summary: &JournalSummary) -> String {
     match (summary.left_down, summary.no_old_data && summary.quiesced_at.is_some()) {
         (Some(down), _) => format!("; the old data is back, but {down}"),
-        (None, true) => "; this master had no data to go back to, so its control plane stays down until another \
-                         restore succeeds"
-            .to_owned(),
+        (None, true) => {
+            "; this node had no data to roll back to, so its control plane stays down until another restore succeeds"
+                .to_owned()
+        }
         (None, false) => String::new(),
     }
 }
@@ -224,9 +225,9 @@ pub fn cleanup_obstacle(standing: &LocalRestoreStatus, location_lost: bool) -> O
     match standing.outcome {
         None => Some("it has not finished, and the data that it keeps may still be needed"),
         Some(_) if standing.owes && !location_lost => Some(
-            "it has ended on this master, but the outcome is not written to its location yet. Until it is, the other \
-             masters cannot learn it, and no new restore can start there. Wait until the location is reachable; if it \
-             is lost for good, repeat this command with --location-lost",
+            "it has finished on this node, but its outcome has not been written to its location yet. Until then, the \
+             other nodes cannot read the outcome, and no new restore can start in that location. Wait until the \
+             location is reachable. If the location is permanently lost, repeat this command with --location-lost",
         ),
         Some(_) => None,
     }

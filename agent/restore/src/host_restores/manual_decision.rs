@@ -111,7 +111,7 @@ fn summary_of(
     bytes: &[u8],
 ) -> Result<JournalSummary, HostRestoreError> {
     let terms = OrderTerms::of(&sealed.order, &sealed.digest, node)
-        .map_err(|_| HostRestoreError::Refused(format!("{node} is no member of this restore")))?;
+        .map_err(|_| HostRestoreError::Refused(format!("{node} is not a member of this restore")))?;
     match decode(bytes).map_err(unusable(path))? {
         Journal::Entries { entries, good: _ } => JournalSummary::replay(&entries, &terms).map_err(unusable(path)),
         ended @ Journal::EndedElsewhere { .. } => Ok(JournalSummary::from(&ended)),

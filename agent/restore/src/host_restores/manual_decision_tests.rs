@@ -77,6 +77,6 @@ async fn what_proves_nothing_is_not_kept() {
     assert!(brought.keep_journal(&first.sealed, &masters[1].name, &junk).is_err());
     let stranger = NodeName::from("m9");
     let named = brought.keep_journal(&first.sealed, &stranger, &masters[1].directory.journal());
-    assert!(named.is_err_and(|error| error.to_string() == "m9 is no member of this restore"));
+    assert!(named.is_err_and(|error| error.to_string() == "m9 is not a member of this restore"));
     assert_eq!(brought.judgement(&first.sealed, (&first.name, &first.directory.journal())).unwrap(), None);
 }

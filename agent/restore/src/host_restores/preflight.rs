@@ -37,8 +37,8 @@ impl LocationPreflight {
         match (problem, own) {
             (Some(words), _) => Some(words.clone()),
             (None, Some(own)) if mark.as_deref() != Some(own) => Some(
-                "the directory on the master is not the one that the agent's pod sees: is it mounted on the master \
-                 itself?"
+                "the directory on the node is not the one that the agent's pod sees; check that it is mounted on the \
+                 node itself"
                     .to_owned(),
             ),
             (None, Some(_) | None) => None,
@@ -51,9 +51,10 @@ pub async fn preflight_locations(cluster: &str, files: &[PathBuf]) -> Vec<Locati
         match tokio::time::timeout(LOOK_LIMIT, see(cluster, file)).await {
             Ok(Ok(mark)) => LocationPreflight { problem: None, mark },
             Ok(Err(error)) => LocationPreflight { problem: Some(error.to_string()), mark: None },
-            Err(_elapsed) => {
-                LocationPreflight { problem: Some(format!("no answer within {} s", LOOK_LIMIT.as_secs())), mark: None }
-            }
+            Err(_elapsed) => LocationPreflight {
+                problem: Some(format!("no response within {} s", LOOK_LIMIT.as_secs())),
+                mark: None,
+            },
         }
     });
     futures::future::join_all(looks).await
@@ -65,7 +66,7 @@ async fn see(cluster: &str, file: &Path) -> Result<Option<String>, ArchiveError>
     let policy = RetryPolicy::until(RETRY_LOCATION_FOR);
     let cancel = CancellationToken::new();
     let question = || peek_mark(store.as_ref(), &location, cluster);
-    Ok(retry("looking at the location", policy, &cancel, question).await?)
+    Ok(retry("checking the location", policy, &cancel, question).await?)
 }
 
 pub async fn preflight_on_host(
@@ -78,7 +79,7 @@ pub async fn preflight_on_host(
     command.args(["restore", "preflight", "--cluster", cluster]).args(files);
     let output = tokio::process::Command::from(command).kill_on_drop(true).output();
     let output = tokio::time::timeout(ASK_LIMIT, output).await;
-    let output = output.map_err(|_elapsed| format!("no answer within {} s", ASK_LIMIT.as_secs()))?.map_err(failed)?;
+    let output = output.map_err(|_elapsed| format!("no response within {} s", ASK_LIMIT.as_secs()))?.map_err(failed)?;
     let words = || String::from_utf8_lossy(&output.stderr).trim().to_owned();
     let seen: Vec<LocationPreflight> = serde_json::from_slice(&output.stdout).map_err(|_| words())?;
     if seen.len() == files.len() { Ok(seen) } else { Err(words()) }

@@ -11,17 +11,17 @@ const PROGRESS: &str = "progress.json";
 /// Why this master gave up, where more is known than the journal has: what cannot be done on it, or on another one.
 const WHY: &str = "why";
 
-/// What an executor told last.
+/// The progress that the executor last reported.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[schemars(rename = "ExecutorProgress")]
 #[serde(rename_all = "camelCase")]
 pub struct ExecutorProgress {
-    /// What it does or waits for.
+    /// What the executor is doing or waiting for.
     pub doing: String,
-    /// What went wrong last, where that still holds.
+    /// The most recent error, if it still applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trouble: Option<String>,
-    /// When it said so.
+    /// When the executor reported this.
     #[schemars(with = "String")]
     pub time: Timestamp,
 }
@@ -32,7 +32,7 @@ impl ExecutorProgress {
     }
 
     pub fn words(&self) -> String {
-        let trouble = self.trouble.as_ref().map(|words| format!("; trouble: {words}"));
+        let trouble = self.trouble.as_ref().map(|words| format!("; last error: {words}"));
         self.doing.clone() + &trouble.unwrap_or_default()
     }
 }
@@ -78,7 +78,7 @@ impl ProgressWriter {
     }
 
     pub fn gives_up(&self, words: &str) {
-        tracing::warn!("giving up: {words}");
+        tracing::warn!("aborting: {words}");
         self.write(WHY, words.as_bytes());
     }
 
@@ -89,7 +89,7 @@ impl ProgressWriter {
 
     fn write(&self, name: &str, content: &[u8]) {
         if let Err(error) = crashsafe::replace_file(&self.root.join(name), content, PRIVATE) {
-            tracing::warn!(%error, "this is said only in the log");
+            tracing::warn!(%error, "the progress could not be saved to disk, so it appears only in this log");
         }
     }
 }

@@ -68,7 +68,7 @@ impl RestoreHost {
             return Ok(());
         }
         Err(HostRestoreError::Refused(format!(
-            "this is not supported on masters of platform {}: see docs/how-to/kublr-by-hand.md",
+            "this is not supported on control-plane nodes of platform {}: see docs/how-to/kublr-by-hand.md",
             self.node.discovery().platform.as_str()
         )))
     }
@@ -81,9 +81,9 @@ impl RestoreHost {
         }
         if let Some(ManifestCopies::Outdated(copies)) = &self.copies {
             return Err(HostRestoreError::Refused(format!(
-                "no manifest in {} starts this master's etcd: put the manifests back there first; the restore stops \
-                 and starts the pods by itself. If they are lost, {} has copies from an earlier restore, which may be \
-                 outdated",
+                "no etcd manifest for this node was found in {}: put the manifests back there first. The restore stops \
+                 and starts the pods automatically. If the manifests are lost, {} has copies from an earlier restore, \
+                 which may be outdated",
                 self.followed.display(),
                 copies.display(),
             )));
@@ -96,8 +96,8 @@ impl RestoreHost {
             return Ok(());
         }
         Err(HostRestoreError::Refused(format!(
-            "the kubelet looks for manifests in {told}, not in {given}: put them back there first and omit \
-             --manifest-dir; the restore stops and starts the pods by itself",
+            "the kubelet reads manifests from {told}, not from {given}: put them back in {told} first, and omit \
+             --manifest-dir. The restore stops and starts the pods automatically",
             told = told.display(),
             given = given.display(),
         )))

@@ -22,7 +22,7 @@ pub fn refuse_while_busy(place: &EtcdDirectories) -> Result<(), HostRestoreError
     match find_open(&place.own_directory())? {
         None => Ok(()),
         Some(id) => Err(HostRestoreError::Refused(format!(
-            "restore {id} of all masters is under way on this master: see `lifeboat restore status`"
+            "cluster restore {id} is in progress on this node: see `lifeboat restore list`"
         ))),
     }
 }
@@ -35,12 +35,12 @@ pub fn refuse_while_order_waits(place: &EtcdDirectories) -> Result<(), HostResto
             let way_out = if is_running {
                 ""
             } else {
-                "; its executor is not running on this master, so then run `lifeboat restore join --location FILE` to \
-                 let it process the cancellation"
+                ". Its executor is not running on this node, so afterwards run `lifeboat restore join --location FILE` \
+                 to process the cancellation"
             };
             return Err(HostRestoreError::Refused(format!(
-                "restore {id} of all masters is waiting on this master for the others, and would stop this cluster \
-                 once they join: cancel it first with `lifeboat restore cancel`{way_out}"
+                "cluster restore {id} is waiting on this node for the other nodes to join, and would stop this cluster \
+                 when they do. Cancel it first with `lifeboat restore cancel`{way_out}"
             )));
         }
     }

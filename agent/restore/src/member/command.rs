@@ -108,13 +108,15 @@ pub async fn wait_until_voting(
     loop {
         match node.client().await {
             Err(NodeError::Refused(words)) => {
-                return Err(HostRestoreError::Failed(format!("cannot check whether the member votes again: {words}")));
+                return Err(HostRestoreError::Failed(format!(
+                    "cannot check whether the member has become a voting member again: {words}"
+                )));
             }
             Ok(client) if is_voting(&client).await => return Ok(()),
             Ok(_) | Err(_) => {}
         }
         wait_a_moment(deadline, cancel, || {
-            "etcd's pod has answered the command, but the member does not vote yet".to_owned()
+            "the etcd pod has responded to the command, but the member is not a voting member yet".to_owned()
         })
         .await?;
     }

@@ -70,30 +70,30 @@ fn check(
     let why = if complaints.is_empty() { String::new() } else { format!(" ({})", complaints.join("; ")) };
     Err(match refusal {
         QuorumRefusal::TooFew { voters, quorum, others: _, healthy } => format!(
-            "{voters} voting members need {quorum} healthy ones besides this one to keep a quorum while it is away, \
-             and there {} {healthy}{why}: {}",
+            "to keep quorum while this member is removed, a cluster of {voters} needs {quorum} other healthy voting \
+             members, but there {} {healthy}{why}: {}",
             if healthy == 1 { "is" } else { "are" },
             if quorum >= voters {
-                "with so few members that is never possible; restore all of them from a backup instead"
+                "this is never possible with so few members; restore the cluster from a backup instead"
             } else {
-                "bring the others back first, or restore all of them from a backup"
+                "fix the other members first, or restore the cluster from a backup"
             },
         ),
         QuorumRefusal::NotAll { others, healthy } => format!(
-            "{healthy} of the {others} other members are healthy{why}. That is enough to keep a quorum without this \
-             member, but not to add it again: etcd before 3.5.30 and 3.6.11 adds no member while another one is down. \
-             Bring that one back first, or remove it for good (`etcdctl member remove`)"
+            "{healthy} of the {others} other members are healthy{why}. That is enough to keep quorum without this \
+             member, but not to add it again: etcd before 3.5.30 and 3.6.11 refuses to add a member while another \
+             member is down. Fix the unhealthy member first, or remove it permanently (`etcdctl member remove`)"
         ),
         QuorumRefusal::ChangeUnderWay => {
             let mut others = members.iter().filter(|member| Some(member.id) != own);
             let odd = others.find(|member| member.is_learner || member.name.is_empty());
             let (name, kind) = odd.map_or_else(Default::default, |member| {
                 let name = if member.name.is_empty() { member.id.to_string() } else { member.name.clone() };
-                (name, if member.is_learner { "is a learner" } else { "never started" })
+                (name, if member.is_learner { "is a learner" } else { "was never started" })
             });
             format!(
-                "another member ({name}) {kind}, and etcd allows one change of the members at a time: wait until it \
-                 has joined, or remove it"
+                "another member ({name}) {kind}, and etcd allows only one membership change at a time: wait until that \
+                 member has joined, or remove it"
             )
         }
         QuorumRefusal::Silent | QuorumRefusal::Disagree | QuorumRefusal::Cancelled => refusal.to_string(),
@@ -113,24 +113,24 @@ pub fn check_alarms(cluster: &ClusterReport, own: Option<EtcdMemberId>) -> Resul
         |kind: &'static str| alarms.iter().filter(move |alarm| alarm.kind == kind).map(move |alarm| alarm.member_id);
     if let Some(other) = raised("CORRUPT").find(|&id| Some(id) != own) {
         return Err(format!(
-            "etcd raised the alarm CORRUPT for {}: it is unknown which member has the right data, so none is \
-             copied; compare the members (`etcdctl endpoint hashkv --cluster`), or restore all of them from a backup",
+            "etcd raised the alarm CORRUPT for {}. It is not known which member has the correct data, so no data is \
+             copied. Compare the members (`etcdctl endpoint hashkv --cluster`), or restore the cluster from a backup",
             name_of(other)
         ));
     }
-    let wanted = "then run `lifeboat etcd reinitialize` again";
+    let wanted = "then run `lifeboat member repair` again";
     if raised("CORRUPT").next().is_some() {
         return Err(format!(
-            "etcd raised the alarm CORRUPT for this member and refuses every write until it is cleared, including the \
-             lock that keeps two members from leaving at once: stop the API server on this master, run `etcdctl alarm \
-             disarm`, {wanted}"
+            "etcd raised the alarm CORRUPT for this member and refuses all writes until the alarm is cleared, so \
+             Lifeboat cannot take the lock that prevents two members from being repaired at once. Stop the API server \
+             on this node, run `etcdctl alarm disarm`, {wanted}"
         ));
     }
     match raised("NOSPACE").next() {
         Some(member) => Err(format!(
-            "etcd raised the alarm NOSPACE for {} and refuses every write, including the lock that keeps two members \
-             from leaving at once: make room first (`etcdctl compact` to the newest revision, `etcdctl defrag` on \
-             each member, `etcdctl alarm disarm`), {wanted}",
+            "etcd raised the alarm NOSPACE for {} and refuses all writes, so Lifeboat cannot take the lock that \
+             prevents two members from being repaired at once. Free up space first (`etcdctl compact` to the newest \
+             revision, `etcdctl defrag` on each member, `etcdctl alarm disarm`), {wanted}",
             name_of(member)
         )),
         None => Ok(()),
@@ -198,7 +198,8 @@ pub mod tests {
         let words = check_leaving(&cluster(5, &[2]), Some(EtcdMemberId(1))).unwrap_err();
         assert!(words.contains("m2: no answer") && words.contains("member remove"), "{words}");
         let words = check_quorum(&cluster(3, &[3]), Some(EtcdMemberId(1))).unwrap_err();
-        assert!(words.starts_with("3 voting members need 2") && words.contains("m3: no answer"), "{words}");
+        assert!(words.starts_with("to keep quorum while this member is removed, a cluster of 3 needs 2"), "{words}");
+        assert!(words.contains("m3: no answer"), "{words}");
         assert!(check_quorum(&cluster(2, &[]), Some(EtcdMemberId(1))).unwrap_err().contains("never"));
     }
 
@@ -208,10 +209,10 @@ pub mod tests {
         assert_eq!(check_alarms(&cluster, Some(EtcdMemberId(1))), Ok(()));
         for (member, kind, expected) in [
             (2, "NOSPACE", ["NOSPACE for m2", "etcdctl defrag"]),
-            (1, "NOSPACE", ["NOSPACE for this member", "make room first"]),
+            (1, "NOSPACE", ["NOSPACE for this member", "Free up space first"]),
             (1, "CORRUPT", ["CORRUPT for this member", "alarm disarm"]),
-            (3, "CORRUPT", ["CORRUPT for m3", "restore all"]),
-            (0, "CORRUPT", ["CORRUPT for all members", "restore all"]),
+            (3, "CORRUPT", ["CORRUPT for m3", "restore the cluster"]),
+            (0, "CORRUPT", ["CORRUPT for all members", "restore the cluster"]),
         ] {
             cluster.alarms = vec![EtcdAlarm { member_id: EtcdMemberId(member), kind: kind.into() }];
             let words = check_alarms(&cluster, Some(EtcdMemberId(1))).unwrap_err();
@@ -237,7 +238,7 @@ pub mod tests {
             let mut cluster = cluster(3, &[]);
             cluster.members.push(odd);
             let words = check_quorum(&cluster, Some(EtcdMemberId(1))).unwrap_err();
-            assert!(words.contains("one change of the members at a time"), "{words}");
+            assert!(words.contains("one membership change at a time"), "{words}");
         }
     }
 

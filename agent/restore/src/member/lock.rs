@@ -86,7 +86,7 @@ impl RejoinLock {
         {
             return Ok(LockState::Ours(Instant::now()));
         }
-        Ok(LockState::Theirs(Instant::now(), found.as_deref().map_or("another master", member_of).to_owned()))
+        Ok(LockState::Theirs(Instant::now(), found.as_deref().map_or("another member", member_of).to_owned()))
     }
 
     pub async fn release(&mut self, others: &QuorumClient) {

@@ -38,8 +38,8 @@ impl MembershipReport {
             Ok(())
         } else {
             Err(format!(
-                "the other members now belong to cluster {}, but the re-initialisation began in cluster {began_in}: \
-                 were they restored? If so, restore this master too",
+                "the other members now belong to cluster {}, but the re-initialisation began in cluster {began_in}. If \
+                 they were restored, restore this node too",
                 cluster.id
             ))
         };
@@ -91,7 +91,7 @@ mod tests {
         let expected = "m1=https://10.0.0.1:2380,m2=https://10.0.0.2:2380,m3=https://10.0.0.3:2380";
         assert_eq!((sight.complaint.clone(), sight.initial_cluster("m1").as_deref()), (None, Some(expected)));
         let restored = MembershipReport::of(cluster.clone(), "another", &own, false, false);
-        assert!(!restored.agree && restored.complaint.unwrap().contains("were they restored"));
+        assert!(!restored.agree && restored.complaint.unwrap().contains("If they were restored"));
         cluster.others[0].complaint = Some("no answer".to_owned());
         let sick = MembershipReport::of(cluster, &began_in, &own, false, false);
         assert!(sick.agree && !sick.others[0].healthy && sick.complaint.unwrap().contains("m2: no answer"));

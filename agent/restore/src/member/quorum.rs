@@ -56,12 +56,12 @@ impl QuorumClient {
         }
         if complaints.is_empty() {
             return Err(
-                "no other member of the cluster is known: give their client URLs with `lifeboat etcd reinitialize \
-                        --endpoint URL` or with the supervisor's --endpoint"
+                "no other member of the cluster is known: specify the client URLs of the other members with `lifeboat \
+                 member repair --endpoint URL`, or with the supervisor's --endpoint flag"
                     .to_owned(),
             );
         }
-        Err(format!("no other member answers and has a quorum: {}", complaints.join("; ")))
+        Err(format!("no other member is reachable and has quorum: {}", complaints.join("; ")))
     }
 
     async fn linearizable(&self, url: &str) -> Result<(MemberClient, MemberStatus), EtcdError> {
@@ -136,11 +136,15 @@ impl QuorumClient {
         let mut words = "it advertises no client URL".to_owned();
         for url in &member.client_urls {
             match self.linearizable(url).await {
-                Ok((_, status)) if status.member_id != member.id => words = format!("{url} answers as another member"),
+                Ok((_, status)) if status.member_id != member.id => {
+                    words = format!("{url} responds as a different member")
+                }
                 Ok((_, status)) if status.cluster_id != seen.cluster_id => {
                     words = "it belongs to another cluster".to_owned()
                 }
-                Ok((_, status)) if status.leader_id != seen.leader_id => words = "it sees another leader".to_owned(),
+                Ok((_, status)) if status.leader_id != seen.leader_id => {
+                    words = "it reports a different leader".to_owned()
+                }
                 Ok((_, status)) if status.own_alarms().any(|alarm| alarm == "CORRUPT") => {
                     words = "etcd raised the alarm CORRUPT for it".to_owned();
                 }

@@ -137,7 +137,7 @@ impl<'r> MemberRun<'r> {
 
     fn record(&mut self, record: MemberRecord) -> Result<(), HostRestoreError> {
         self.journal.append(record)?;
-        tracing::info!(?record, "recorded");
+        tracing::info!(?record, "recorded in the re-initialisation journal");
         Ok(())
     }
 
@@ -221,7 +221,7 @@ impl<'r> MemberRun<'r> {
 
     fn called_off(&self, lock: MemberLock) -> Result<Option<String>, HostControlError> {
         if self.directory.root().join(CANCEL).try_exists().map_err(transient_error)? {
-            return Ok(Some("it was called off".to_owned()));
+            return Ok(Some("it was cancelled".to_owned()));
         }
         let open = match find_open(&self.trees.place().own_directory()) {
             // etcd's pod may run as a user that may not look there; whoever gave the command did.
@@ -229,12 +229,13 @@ impl<'r> MemberRun<'r> {
             found => found.map_err(transient_error)?,
         };
         if let Some(id) = open {
-            return Ok(Some(format!("restore {id} of all masters is under way on this master")));
+            return Ok(Some(format!("cluster restore {id} is in progress on this node")));
         }
         // Whoever gave a command waits for the answer; an executor of the host waits for its turn.
         if self.asked.by_command && lock == MemberLock::Other {
             return Ok(Some(format!(
-                "{} is being re-initialised now: one member at a time; try again when that is done",
+                "{} is being re-initialised, and only one member can be re-initialised at a time: try again when that \
+                 has finished",
                 self.lock.holder()
             )));
         }
@@ -303,8 +304,11 @@ impl<'r> MemberRun<'r> {
         let name = self.name();
         let message = if rejoined {
             let member = self.journal.summary().started.map(|id| id.to_string()).unwrap_or_default();
-            let away = self.away().map(|away| format!("; it was away for {} s", away.as_secs())).unwrap_or_default();
-            format!("{name} votes again, as member {member}, with the content of the others{away}")
+            let away = self.away().map(|away| format!("; it was down for {} s", away.as_secs())).unwrap_or_default();
+            format!(
+                "{name} has rejoined the cluster as voting member {member}, with the same data as the other \
+                 members{away}"
+            )
         } else {
             format!("{name} was not re-initialised: {}", read_give_up_reason(self.directory.root()).unwrap_or_default())
         };
@@ -316,8 +320,8 @@ impl<'r> MemberRun<'r> {
     async fn give_way(&mut self) -> Result<MemberEnd, HostRestoreError> {
         self.give_back(DataSide::Old).await?;
         let old = self.trees.directory().old();
-        let kept = if old.exists() { format!("; its old data lies in {}", old.display()) } else { String::new() };
-        Ok(self.end(false, &format!("all members were restored from a file, this one too{kept}")))
+        let kept = if old.exists() { format!("; its old data is kept in {}", old.display()) } else { String::new() };
+        Ok(self.end(false, &format!("all members, including this one, were restored from a file{kept}")))
     }
 
     fn end(&mut self, rejoined: bool, message: &str) -> MemberEnd {
@@ -336,18 +340,18 @@ impl<'r> MemberRun<'r> {
 
 const fn doing(effect: MemberEffect) -> &'static str {
     match effect {
-        MemberEffect::TakeLock => "taking the lock that keeps two members from leaving at once",
+        MemberEffect::TakeLock => "taking the lock that prevents two members from being repaired at once",
         MemberEffect::DropLock => "releasing the lock",
         MemberEffect::TakeSnapshot => "taking and verifying a snapshot of the cluster",
-        MemberEffect::MoveLeader => "moving the leadership to another member",
-        MemberEffect::Stop => "stopping etcd on this master",
+        MemberEffect::MoveLeader => "transferring leadership to another member",
+        MemberEffect::Stop => "stopping etcd on this node",
         MemberEffect::StartOld => "starting etcd with the old data again",
         MemberEffect::Remove(_) => "removing the member from the cluster",
         MemberEffect::AddLearner => "adding the member again, as a learner",
         MemberEffect::MoveAside => "moving the old data aside",
         MemberEffect::WriteManifest => "configuring etcd to join the existing members",
         MemberEffect::Start => "starting etcd, which copies the data from the other members",
-        MemberEffect::Promote(_) => "promoting the member to a voter once it has caught up",
+        MemberEffect::Promote(_) => "promoting the member to a voting member once it has caught up",
     }
 }
 

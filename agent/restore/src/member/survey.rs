@@ -19,9 +19,10 @@ use crate::member::decision::{ClusterReport, PeerHealthReport, check_alarms, che
 use crate::member::quorum::{QuorumClient, find_endpoints};
 
 /// What to do where no other member is heard, which need not mean that they are down.
-const UNHEARD: &str = "No other member answers this master; it may be unable to resolve their names (add all members \
-                       to /etc/hosts), or have no network. Run `lifeboat etcd status` on another master to see \
-                       whether they serve; if all the others do, repeat this command with --no-quorum-check";
+const UNHEARD: &str = "No other member responds to this node. The node may be unable to resolve their names (add all \
+                       members to /etc/hosts), or may have no network. Run `lifeboat doctor` on another control-plane \
+                       node to check the other members. If all of them are serving, repeat this command with \
+                       --no-quorum-check";
 
 #[derive(Debug)]
 pub struct MemberSurvey {
@@ -56,8 +57,8 @@ pub async fn survey_member(node: &LocalMaster, place: &EtcdDirectories, known: V
     let unable = match (node.reads_control_files(), is_held) {
         (true, _) => None,
         (false, true) => Some(
-            "lifeboat-guard holds this master (`lifeboat etcd status` says why): run `lifeboat etcd-pod install \
-             --endpoint https://OTHER-MASTER:2379` first"
+            "lifeboat-guard is keeping etcd stopped on this node (`lifeboat doctor` shows why): run `lifeboat etcd-pod \
+             install --endpoint https://OTHER-NODE:2379` first"
                 .to_owned(),
         ),
         // The others would go on without this member, and nothing would start it again.
@@ -83,7 +84,7 @@ pub async fn survey_member(node: &LocalMaster, place: &EtcdDirectories, known: V
 
 fn try_manifest(node: &LocalMaster) -> Option<String> {
     let Some(path) = &node.discovery().manifest else {
-        return Some("no static pod manifest on this master starts etcd".to_owned());
+        return Some("no static pod manifest for etcd was found on this node".to_owned());
     };
     let read = std::fs::read_to_string(node.options.root.resolve(path));
     read.map_err(|error| format!("{}: {error}", path.display())).and_then(|text| joining_manifest(&text, "m=u")).err()
@@ -118,8 +119,8 @@ impl MemberSurvey {
                     cluster.members.iter().find(|member| member.name == place.own.name && Some(member.id) != own);
                 if let Some(Member { id, peer_urls, .. }) = namesake {
                     let words = format!(
-                        "etcd lists {} as member {id} with peer URL {}, but its manifest says {}: remove that member \
-                         first (`etcdctl member remove {id}`)",
+                        "etcd lists {} as member {id} with peer URL {}, but its manifest specifies {}: remove that \
+                         member first (`etcdctl member remove {id}`)",
                         place.own.name,
                         peer_urls.join(", "),
                         place.own.peer_urls.join(", ")
@@ -139,8 +140,8 @@ impl MemberSurvey {
             }
         }
         if own.is_some() && self.serves() {
-            let words = "this member answers, votes and follows the leader: check that it is the one you want to \
-                         re-initialise";
+            let words = "this member appears healthy (it responds, votes and has a leader): check that it is the one \
+                         that you want to re-initialise";
             find(FindingKind::MemberServes, words);
         }
         findings
@@ -175,25 +176,28 @@ impl MemberSurvey {
     }
 
     fn state(&self, place: &EtcdDirectories) -> String {
-        let listed = if self.entry(place).is_some() { "" } else { "is not listed by the others; " };
+        let listed = if self.entry(place).is_some() { "" } else { "is not listed by the other members; " };
         let state = match (&self.own, &self.cluster) {
-            (Err(words), _) => format!("does not answer: {words}"),
+            (Err(words), _) => format!("does not respond: {words}"),
             (Ok(own), Ok(cluster)) if own.cluster_id != cluster.id => {
-                format!("runs as a cluster of its own, {}, without the others' data", own.cluster_id)
+                format!("runs as a separate cluster ({}), without the data of the other members", own.cluster_id)
             }
             (Ok(own), _) if own.is_learner => "is a learner".to_owned(),
-            (Ok(own), _) if !own.has_leader() => "sees no leader".to_owned(),
-            (Ok(own), _) => format!("votes, at revision {}", own.revision),
+            (Ok(own), _) if !own.has_leader() => "has no leader".to_owned(),
+            (Ok(own), _) => format!("is a voting member, at revision {}", own.revision),
         };
         format!("{listed}{state}").chars().take(1_024).collect()
     }
 
     fn quorum(&self) -> String {
-        let Ok(cluster) = &self.cluster else { return "no other member answers".to_owned() };
+        let Ok(cluster) = &self.cluster else { return "no other member responds".to_owned() };
         let voters = cluster.members.iter().filter(|member| !member.is_learner).count();
         let healthy = cluster.others.iter().filter(|other| other.complaint.is_none()).count();
         let others = cluster.others.len();
-        format!("{healthy} of the {others} other members are healthy; all must be, and at least {}", voters / 2 + 1)
+        format!(
+            "{healthy} of the {others} other members are healthy; all must be healthy, and quorum needs at least {}",
+            voters / 2 + 1
+        )
     }
 
     pub fn report(&self, node_name: &NodeName, node: &LocalMaster, place: &EtcdDirectories) -> MemberReport {
@@ -255,8 +259,11 @@ mod tests {
     fn what_hinders_is_told_by_its_kind() {
         let well = survey(cluster(3, &[]));
         assert!(kinds(&well).is_empty());
-        assert_eq!(well.quorum(), "2 of the 2 other members are healthy; all must be, and at least 2");
-        assert_eq!(well.state(&place()), "does not answer: no answer");
+        assert_eq!(
+            well.quorum(),
+            "2 of the 2 other members are healthy; all must be healthy, and quorum needs at least 2"
+        );
+        assert_eq!(well.state(&place()), "does not respond: no answer");
         assert_eq!(kinds(&survey(cluster(3, &[2]))), ["NoQuorum"]);
         let mut learner = cluster(3, &[]);
         learner.members[2].is_learner = true;

@@ -37,7 +37,7 @@ pub async fn count_changes(
     let (marks, baseline) = read.await.map_err(|error| error.to_string())??;
     let doubt = doubt_of(&marks, &manifest.cluster.uid, is_signed);
     if baseline.is_empty() {
-        return Err("the backup holds no Kubernetes objects".to_owned());
+        return Err("the backup contains no Kubernetes objects".to_owned());
     }
     let mut comparison = baseline.compare();
     // One moment, over all pages.
@@ -60,7 +60,7 @@ pub async fn count_changes(
             Some(_) | None => return Ok((comparison.finish(), doubt)),
         }
         if cancel.is_cancelled() {
-            return Err("it was called off".to_owned());
+            return Err("the comparison was cancelled".to_owned());
         }
     }
 }
@@ -73,12 +73,13 @@ fn doubt_of(marks: &ClusterEvidence, cluster: &str, is_signed: bool) -> Option<F
     }
     let uids = marks.uids.iter().cloned().collect::<Vec<_>>().join(", ");
     Some(if uids.is_empty() {
-        let words = "cannot tell which cluster the backup's data belongs to: its objects are encrypted at rest, and \
-                     its manifest.json, which names a cluster, is not signed by a known key";
+        let words = "cannot determine which cluster the backup's data belongs to: its objects are encrypted at rest, \
+                     and its manifest.json is not signed by a known key. The manifest.json specifies cluster";
         Finding::new(FindingKind::NotCompared, format!("{words} {cluster}"))
     } else {
-        let words =
-            format!("the backup's data is of cluster {uids}, but its manifest.json says {cluster}: use another backup");
+        let words = format!(
+            "the backup's data belongs to cluster {uids}, but its manifest.json specifies {cluster}: use another backup"
+        );
         Finding::new(FindingKind::OtherCluster, words)
     })
 }

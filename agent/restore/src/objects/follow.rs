@@ -165,7 +165,7 @@ impl RestoreFollower {
                     }
                     Some(Err(error)) => {
                         self.is_away = true;
-                        tracing::debug!(error = describe_watch_error(&error), "the watch of EtcdRestores restarts");
+                        tracing::debug!(error = describe_watch_error(&error), "restarting the watch of EtcdRestores");
                     }
                     None => return,
                 },
@@ -226,7 +226,7 @@ impl RestoreFollower {
             Ok(site) => site,
             // A master that is not understood takes part in nothing; who wants it to is told.
             Err(error) if !is_wished => {
-                tracing::debug!(%error, "no restore can be followed here");
+                tracing::debug!(%error, "this node cannot take part in restores");
                 return Ok(false);
             }
             Err(error) => return Err(error.into()),
@@ -265,7 +265,9 @@ impl RestoreFollower {
                 self.kept = Some(Instant::now());
                 self.try_from_host(locations);
             }
-            Err(error) => tracing::debug!(%error, "how locations are reached is kept later"),
+            Err(error) => {
+                tracing::debug!(%error, "the locations could not be saved on this node; the agent will try again")
+            }
         }
     }
 
@@ -283,7 +285,7 @@ impl RestoreFollower {
         };
         self.is_guarded = kept.is_ok();
         if let Err(error) = kept {
-            tracing::debug!(%error, "the guard of this master is installed later");
+            tracing::debug!(%error, "the guard could not be installed on this node; the agent will try again");
         }
     }
 
@@ -317,10 +319,11 @@ impl RestoreFollower {
                 Err(RestoreTaskError::Restoring(HostRestoreError::Refused(words))) => {
                     if self.refused.is_news(&words) {
                         let location = path.display();
-                        tracing::warn!(%location, "a restore was started, but this master cannot join it: {words}");
+                        tracing::warn!(%location, "a restore was started, but this node cannot join it: {words}");
                     }
                 }
-                Err(error) => tracing::debug!(location = %path.display(), %error, "orders are looked for later"),
+                Err(error) => tracing::debug!(location = %path.display(), %error, "the location could not be checked \
+                    for restore requests; the agent will try again"),
             }
         }
         joined
@@ -380,11 +383,11 @@ impl RestoreFollower {
         let keys = HostRestoreKeys::of(site, None).await;
         match look_for_order(site, (&store, &self.restorer.cluster_uid), &keys).await? {
             SealOutcome::Sealed(found, _) | SealOutcome::Ignored(found, SealRefusal::Known) if found == *id => {
-                tracing::info!(restore = request.name(), restore_id = %id, "joined");
+                tracing::info!(restore = request.name(), restore_id = %id, "joined the restore");
                 self.restorer.start_executor(site, request, &locations).await
             }
             SealOutcome::Ignored(found, reason) => {
-                tracing::info!(restore_id = %found, %reason, "this master does not take part in the restore");
+                tracing::info!(restore_id = %found, %reason, "this node does not take part in the restore");
                 Ok(())
             }
             // The author writes it in this moment, or another one took its place.
@@ -405,7 +408,9 @@ impl RestoreFollower {
             Ok(ReportOutcome::Landed | ReportOutcome::Gone | ReportOutcome::NotOurs(_)) => {
                 self.said.insert(uid, progress);
             }
-            Err(error) => tracing::debug!(%error, "progress is told later"),
+            Err(error) => {
+                tracing::debug!(%error, "the restore's progress could not be reported; the agent will try again")
+            }
         }
     }
 
@@ -423,7 +428,7 @@ impl RestoreFollower {
             let was_seen = self.followed.contains(&standing.restore_id);
             if is_called_off(found, order.request.attempt, was_seen) && !standing.directory.root().join(CANCEL).exists()
             {
-                tracing::info!(restore = order.request.name, "called off");
+                tracing::info!(restore = order.request.name, "cancellation of the restore was requested");
                 write_administrator_request(standing.directory.root(), CANCEL).map_err(HostRestoreError::from)?;
             }
         }

@@ -98,7 +98,7 @@ impl RestoreAgent {
                 changes
             }
             Err(words) => {
-                let words = format!("what changed since the backup could not be counted: {words}");
+                let words = format!("the changes since the backup could not be counted: {words}");
                 all.push(Finding::new(FindingKind::NotCompared, words));
                 SnapshotChanges::default()
             }
@@ -166,8 +166,8 @@ impl RestoreAgent {
     async fn identities(&self, request: &PlannedRequest<'_>) -> Result<Option<Arc<AgeIdentities>>, String> {
         let identity = self.identity(request.cluster.decryption.as_ref()).await.map_err(|error| error.to_string())?;
         let Some(bytes) = identity else { return Ok(None) };
-        let parsed =
-            parse_identity_file(&bytes).map_err(|error| format!("the identity of spec.cluster.decryption: {error}"))?;
+        let parsed = parse_identity_file(&bytes)
+            .map_err(|error| format!("the private key (age identity) in spec.cluster.decryption: {error}"))?;
         Ok(Some(Arc::new(parsed)))
     }
 
@@ -202,8 +202,8 @@ fn needs_api(location: &EtcdBackupLocation, is_set: impl Fn(&str) -> bool) -> Op
         ));
     }
     (bucket.credentials_secret_ref().is_none() && bucket.pod_identity().iter().any(|name| is_set(name))).then(|| {
-        "the store's credentials come from web identity, which needs the API server, and that is down during a \
-         restore: name a Secret in credentialsSecretRef"
+        "the store's credentials come from web identity, which needs the API server, but the API server is down during \
+         a restore: specify a Secret in credentialsSecretRef"
             .to_owned()
     })
 }

@@ -46,7 +46,7 @@ impl RestoreAgent {
         let files = match self.portable_files(location).await {
             Ok(files) => files,
             Err(error) => {
-                tracing::debug!(location = name, %error, "how it is reached is not kept");
+                tracing::debug!(location = name, %error, "the location could not be saved on this node");
                 return (name, None);
             }
         };

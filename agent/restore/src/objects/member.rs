@@ -89,7 +89,7 @@ impl RestoreAgent {
             match directory.end() {
                 Ok(Some(end)) => return Ok(end),
                 Ok(None) => {}
-                Err(error) => tracing::warn!(%error, "cannot tell whether the re-initialisation has finished"),
+                Err(error) => tracing::warn!(%error, "cannot determine whether the re-initialisation has finished"),
             }
             rest(cancel).await?;
         }
@@ -118,7 +118,7 @@ impl RestoreAgent {
         // Whoever was killed in between has given it, or has not: an answer tells.
         if !directory.was_command_written() && !place.command_result().exists() {
             if !write_command(place, &asked.endpoints).map_err(refused)? {
-                tracing::info!("a command file exists already; waiting for its result");
+                tracing::info!("a command file already exists; waiting for its result");
             }
             directory.note_command_written().map_err(refused)?;
         }
@@ -126,7 +126,7 @@ impl RestoreAgent {
             let Some(answer) = answer_to_command(place, asked.time) else {
                 // Lifeboat's supervisor leaves it there until it has answered.
                 if node.discovery().is_supervised && !is_given(place) && !place.command_result().exists() {
-                    let words = "the command file was removed before etcd's pod ran it: nothing was changed";
+                    let words = "the command file was removed before the etcd pod processed it: nothing was changed";
                     directory.write_end(&directory.ending(false, words)).map_err(refused)?;
                     continue;
                 }
@@ -155,7 +155,8 @@ fn check_approval(directory: &MemberRunDirectory, is_approved: bool) -> Result<(
     }
     Err(RestoreTaskError::Because(
         Reason::ApprovalMismatch,
-        "spec.approval is not the code of this plan, or the plan has blockers: the re-initialisation was not started"
+        "spec.approval does not match this plan's approval code, or the plan has blockers: the re-initialisation was \
+         not started"
             .to_owned(),
     ))
 }

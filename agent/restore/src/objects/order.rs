@@ -40,7 +40,7 @@ impl RestoreAgent {
         let highest = highest_served((&site.node.state_dir, &site.place), [], heard).map_err(HostRestoreError::from)?;
         let token = hex::encode(rand::random::<[u8; 16]>());
         let placed = placed_cluster(&site)?;
-        let no_data = || HostRestoreError::Refused("there is no etcd data on this master".to_owned());
+        let no_data = || HostRestoreError::Refused("there is no etcd data on this node".to_owned());
         let facts = OrderInput {
             namespace: &self.namespace,
             cluster: &self.cluster_uid,
@@ -63,13 +63,13 @@ impl RestoreAgent {
         if keys.installation.signer.is_none() {
             return Err(RestoreTaskError::Because(
                 Reason::PlanRefused,
-                "this installation's key is not known here, so the order cannot be signed. Check that the operator \
-                 runs: it creates the key (Secret lifeboat-installation)"
+                "the installation key is not available on this node, so the restore request cannot be signed. Check \
+                 that the operator is running: it creates the key (Secret lifeboat-installation)"
                     .to_owned(),
             ));
         }
         let restore_id = keys.publish(&store, order.clone()).await.map_err(HostRestoreError::from)?.restore_id;
-        tracing::info!(restore = request.name(), %restore_id, "ordered");
+        tracing::info!(restore = request.name(), %restore_id, "published the restore request");
         // From here on it counts, and every master joins: what fails now is no reason to call it failed. The follower
         // beside this goes on.
         match seal_here(&site, (&store, &self.cluster_uid), None).await {
@@ -85,7 +85,7 @@ impl RestoreAgent {
                 }
             }
             Err(error) => {
-                tracing::warn!(%error, "the order could not be saved on this master; the agent will try again")
+                tracing::warn!(%error, "the restore request could not be saved on this node; the agent will try again")
             }
         }
         Ok(report(&directory.read_order_alone().unwrap_or(order)))

@@ -119,16 +119,16 @@ fn told(
     let id = &standing.restore_id;
     let message = match outcome {
         Outcome::Committed => format!(
-            "The cluster was put back to backup {}, revision {}; revisions go on from {}. Persistent volumes were not \
-             restored. The old data stays on the masters: remove it with `lifeboat restore cleanup --restore {id}` on \
-             each, before the next `kubeadm upgrade`{}",
+            "The cluster was restored to backup {}, revision {}; new revisions start from {}. Persistent volumes were \
+             not restored. The old data is kept on the control-plane nodes. Before the next `kubeadm upgrade`, remove \
+             it on each node with `lifeboat restore cleanup --restore {id}`{}",
             order.backup.backup_id,
             order.backup.revision,
             order.bump_to,
-            standing.after_start.as_ref().map(|words| format!("; etcd on this master: {words}")).unwrap_or_default()
+            standing.after_start.as_ref().map(|words| format!("; etcd on this node: {words}")).unwrap_or_default()
         ),
         Outcome::RolledBack => {
-            format!("The masters put the old data back because: {}", standing.why.as_deref().unwrap_or("called off"))
+            format!("The restore was rolled back: {}", standing.why.as_deref().unwrap_or("it was cancelled"))
         }
     };
     let is_of_host = request.namespace == HOST;

@@ -56,9 +56,9 @@ impl UnreachableLocations {
 
 fn words(name: &str, obstacle: &str) -> String {
     let words = format!(
-        "the agent's pod reaches location {name}, but the master itself, where a restore runs, does not: {obstacle}. \
-         A directory must be mounted on every master and listed with hostPath in agent.directories; a store needs an \
-         address and credentials that work while this cluster is down"
+        "location {name} is reachable from the agent's pod, but not from the node itself, where a restore runs: \
+         {obstacle}. A directory must be mounted on every control-plane node and listed with hostPath in \
+         agent.directories. A bucket needs an address and credentials that work while this cluster is down"
     );
     words.chars().take(LONGEST).collect()
 }
@@ -83,7 +83,7 @@ impl RestoreAgent {
             let Ok(own) = self.own_mark(location).await else { continue };
             let obstacle = match &seen {
                 Ok(seen) => seen.get(index).and_then(|seen| seen.obstacle(own.as_deref())),
-                Err(words) => Some(format!("lifeboat could not run the check on the master ({words})")),
+                Err(words) => Some(format!("lifeboat could not run the check on the node ({words})")),
             };
             let message = obstacle.map(|obstacle| words(name, &obstacle));
             self.out_of_reach.note(name, message.as_ref());

@@ -68,7 +68,7 @@ fn who_is_listed_and_has_no_vote_is_asked_about() {
     let gone = database(&[listed(99, "zz-gone", C), listed(1, "m0", A)], Some(&[1]));
     is_refused(
         chosen(&gone, Some(&gone), &[], &[]),
-        &["zz-gone", "without a vote", "member name: --member m0=https://a:2380"],
+        &["zz-gone", "non-voting", "member name: --member m0=https://a:2380"],
     );
     for answer in [chosen(&gone, None, &[member("m0", A)], &[]), chosen(&gone, None, &[], &["zz-gone"])] {
         assert_eq!(answer.unwrap(), "m0=https://a:2380");
@@ -81,7 +81,10 @@ fn who_is_listed_and_has_no_vote_is_asked_about() {
 #[test]
 fn where_nobody_knows_who_votes_the_list_is_asked_about() {
     let old = database(&[listed(1, "m0", A), listed(2, "m1", B)], None);
-    is_refused(chosen(&old, None, &[], &[]), &["who votes", "--member m0=https://a:2380 --member m1=https://b:2380"]);
+    is_refused(
+        chosen(&old, None, &[], &[]),
+        &["which members vote", "--member m0=https://a:2380 --member m1=https://b:2380"],
+    );
     assert!(chosen(&old, None, &[member("m0", A), member("m1", B)], &[]).is_ok());
     is_refused(chosen(&old, None, &[member("m0", A)], &[]), &["m1 would be left out"]);
 }
@@ -93,7 +96,7 @@ fn what_this_masters_etcd_knew_last_is_held_against_the_file() {
     let moved = database(&[listed(1, "m0", A), listed(2, "m1", C)], Some(&[1, 2]));
     is_refused(chosen(&two, Some(&three), &[], &[]), &["--member m2=https://c:2380"]);
     is_refused(chosen(&two, Some(&three), &[member("m0", A), member("m1", B)], &[]), &["m2 would be left out"]);
-    is_refused(chosen(&three, Some(&two), &[], &[]), &["knew other members last"]);
+    is_refused(chosen(&three, Some(&two), &[], &[]), &["lists different members"]);
     assert_eq!(chosen(&three, Some(&two), &[], &["m2"]), chosen(&two, None, &[], &[]));
     is_refused(
         chosen(&two, Some(&moved), &[], &[]),
@@ -131,10 +134,10 @@ fn an_archives_manifest_knows_names_and_votes_that_its_file_does_not() {
 fn members_that_etcd_would_not_take_are_refused_at_once() {
     let file = database(&[listed(1, "m0", A)], Some(&[1]));
     let with = |other: MemberAddress| chosen(&file, None, &[member("m0", A), other], &[]);
-    is_refused(with(member("m0", B)), &["two members are called m0"]);
-    is_refused(with(member("m1", "https://A:2380/")), &["two members have the peer URL"]);
-    is_refused(with(member("a=b", B)), &["without = and commas"]);
-    is_refused(with(member("m1", "https://b:2380/path")), &["no peer URL"]);
+    is_refused(with(member("m0", B)), &["two members are named m0"]);
+    is_refused(with(member("m1", "https://A:2380/")), &["two members have the same peer URL"]);
+    is_refused(with(member("a=b", B)), &["a name that contains no \"=\" or \",\""]);
+    is_refused(with(member("m1", "https://b:2380/path")), &["not a valid peer URL"]);
     let several = MemberAddress { name: "m1".into(), peer_urls: vec![C.into(), "HTTPS://b:2380/".into(), B.into()] };
     assert_eq!(with(several).unwrap(), "m0=https://a:2380 m1=https://b:2380,https://c:2380");
 }

@@ -272,10 +272,13 @@ async fn a_restore_that_cannot_be_done_leaves_the_data_and_holds_until_a_human_a
         write_order(&bench.place.order(), &order).unwrap();
     };
     let cases: [(&dyn Fn(), &str); 5] = [
-        (&|| std::fs::write(bench.place.restore_db(), &damaged).unwrap(), "not a sound snapshot"),
+        (&|| std::fs::write(bench.place.restore_db(), &damaged).unwrap(), "not a valid etcd snapshot"),
         (&|| std::fs::remove_file(bench.place.order()).unwrap(), "no order"),
         (&|| std::fs::write(bench.place.order(), "{}").unwrap(), "not an order"),
-        (&|| order_of(&|snapshot| snapshot.sha256 = "00".into()), "every master needs the same file"),
+        (
+            &|| order_of(&|snapshot| snapshot.sha256 = "00".into()),
+            "every control-plane node needs the same snapshot file",
+        ),
         (&|| order_of(&|snapshot| snapshot.etcd = EtcdMinorVersion::parse("3.9")), "no etcdutl of etcd 3.9"),
     ];
     for (spoil, words) in cases {
@@ -530,7 +533,7 @@ fn directories_that_somebody_moved_and_journals_of_others_are_left_alone() {
     std::fs::rename(place.member(), &elsewhere).unwrap();
     std::fs::create_dir(place.member()).unwrap();
     let words = begun.perform().unwrap_err().to_string();
-    assert!(words.contains("somebody moved them"), "{words}");
+    assert!(words.contains("the directories were moved"), "{words}");
     std::fs::remove_dir(place.member()).unwrap();
     std::fs::rename(&elsewhere, place.member()).unwrap();
     // The manifest does not name the WAL any more.
