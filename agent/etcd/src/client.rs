@@ -209,7 +209,7 @@ async fn read_pem(path: &Path, kind: &str) -> Result<Vec<u8>, EtcdError> {
     let unusable = |words: String| EtcdError::Credentials { path: path.to_owned(), words };
     let content = tokio::fs::read(path).await.map_err(|error| unusable(error.to_string()))?;
     if !String::from_utf8_lossy(&content).contains(&format!("{kind}-----")) {
-        return Err(unusable(format!("it holds no {} in PEM", kind.to_lowercase())));
+        return Err(unusable(format!("it does not contain a PEM-encoded {}", kind.to_lowercase())));
     }
     Ok(content)
 }

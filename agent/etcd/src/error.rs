@@ -18,17 +18,19 @@ pub struct EtcdUser {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EtcdError {
     /// A certificate, key or CA file cannot be read or used.
-    #[error("{path} cannot be used to reach etcd: {words}")]
+    #[error("{path} cannot be used to connect to etcd: {words}")]
     Credentials {
         /// The file.
         path: PathBuf,
         words: String,
     },
     /// The URL is not one to connect to.
-    #[error("{url:?} is not a valid etcd URL ({words}): write it as https://127.0.0.1:2379")]
+    #[error("{url:?} is not a valid etcd URL ({words}): use the form https://127.0.0.1:2379")]
     BadUrl { url: String, words: String },
     /// Nobody listens there, or the connection broke before there was an answer.
-    #[error("etcd at {url} cannot be reached ({words}): is the etcd pod running? see `crictl ps -a | grep etcd`")]
+    #[error(
+        "etcd at {url} cannot be reached ({words}): check that the etcd pod is running with `crictl ps -a | grep etcd`"
+    )]
     Unreachable {
         url: String,
         /// The system's words.
@@ -36,8 +38,8 @@ pub enum EtcdError {
     },
     /// It took the connection and closed it without a word.
     #[error(
-        "etcd at {url} closed the connection without an answer ({words}): it does that when it expects https or \
-         another client certificate, and while it shuts down; check the log of the etcd pod"
+        "etcd at {url} closed the connection without responding ({words}). This happens if etcd expects https or a \
+         different client certificate, or if it is shutting down. Check the log of the etcd pod"
     )]
     Closed {
         url: String,
@@ -46,7 +48,7 @@ pub enum EtcdError {
     },
     /// No answer in time.
     #[error(
-        "etcd at {url} does not answer within {} s: is the etcd pod running? see `crictl ps -a | grep etcd`",
+        "etcd at {url} did not respond within {} s: check that the etcd pod is running with `crictl ps -a | grep etcd`",
         .within.as_secs()
     )]
     NoAnswer {
@@ -56,8 +58,9 @@ pub enum EtcdError {
     },
     /// TLS failed: one side does not accept the other's certificate.
     #[error(
-        "etcd at {url} and this agent do not accept each other's certificates ({words}): compare the CA, the client \
-         certificate and its dates with etcd's --trusted-ca-file; on kubeadm see `kubeadm certs check-expiration`"
+        "the TLS connection to etcd at {url} failed because a certificate was rejected ({words}). Check the CA, the \
+         client certificate and its validity dates against etcd's --trusted-ca-file. On kubeadm, run `kubeadm certs \
+         check-expiration`"
     )]
     Untrusted {
         url: String,
@@ -66,8 +69,8 @@ pub enum EtcdError {
     },
     /// The member sees no leader.
     #[error(
-        "etcd at {url} sees no leader, so its data may be behind: are most of the other members running? see \
-         `etcdctl endpoint status --cluster`"
+        "etcd at {url} has no leader, so its data may be out of date: check that a majority of the members is running \
+         with `etcdctl endpoint status --cluster`"
     )]
     NoLeader { url: String },
     /// etcd has users, and this master is none that may do what was asked. Asking again does not help.
@@ -80,14 +83,14 @@ pub enum EtcdError {
         users: Vec<EtcdUser>,
     },
     /// etcd answered, and refused.
-    #[error("etcd at {url} refused: {words}")]
+    #[error("etcd at {url} refused the request: {words}")]
     Refused {
         url: String,
         /// etcd's words.
         words: String,
     },
     /// The stream is open and no byte comes.
-    #[error("etcd at {url} sent no byte of its snapshot for {} s, after {received} bytes", .within.as_secs())]
+    #[error("etcd at {url} stopped sending its snapshot: no data for {} s, after {received} bytes", .within.as_secs())]
     NoProgress {
         url: String,
         /// How long it was waited for.
@@ -97,8 +100,8 @@ pub enum EtcdError {
     },
     /// The whole transfer takes too long; a slow reader makes etcd's file grow.
     #[error(
-        "reading the snapshot from etcd at {url} was stopped after {} s with {received} of {total} bytes: raise \
-         limits.transferSeconds or limits.bytesPerSecond, or find out why this master is slow",
+        "reading the snapshot from etcd at {url} timed out after {} s, at {received} of {total} bytes: increase \
+         limits.transferSeconds or limits.bytesPerSecond, or check why this node is slow",
         .limit.as_secs()
     )]
     TooSlow {
@@ -111,8 +114,8 @@ pub enum EtcdError {
     },
     /// The rate asked for cannot carry this database within the limit, so nothing is read.
     #[error(
-        "{total} bytes at {rate} bytes a second take longer than the {} s allowed: raise limits.bytesPerSecond or \
-         limits.transferSeconds",
+        "reading {total} bytes at {rate} bytes per second would exceed the time limit of {} s: increase \
+         limits.bytesPerSecond or limits.transferSeconds",
         .limit.as_secs()
     )]
     RateTooLow {
@@ -122,7 +125,7 @@ pub enum EtcdError {
         total: u64,
     },
     /// The stream broke.
-    #[error("the snapshot from etcd at {url} broke off after {received} bytes: {words}")]
+    #[error("the snapshot transfer from etcd at {url} was interrupted after {received} bytes: {words}")]
     Broken {
         url: String,
         /// What had come until then.
@@ -236,19 +239,18 @@ fn is_denied(status: &Status) -> bool {
 
 /// What is refused to whom, and what to grant.
 fn denied_words(url: &str, words: &str, users: &[EtcdUser]) -> String {
-    let refused = format!("etcd at {url} has authentication on and refused ({words})");
+    let refused = format!("etcd at {url} has authentication enabled and refused the request ({words})");
     let Some(EtcdUser { certificate: _, name }) = users.iter().find(|user| !user.name.is_empty()) else {
         return format!(
-            "{refused}: it identifies users by client certificates, and none was presented. Have it serve https with \
-             --client-cert-auth, or run `etcdctl auth disable`"
+            "{refused}: etcd identifies users by their client certificate, and none was presented. Configure etcd to \
+             serve https with --client-cert-auth, or run `etcdctl auth disable`"
         );
     };
     let all: Vec<String> =
         users.iter().map(|user| format!("user {:?} ({})", user.name, user.certificate.display())).collect();
     format!(
-        "{refused}. This master's certificates identify it as {}. Only the role root may take a snapshot: run \
-         `etcdctl user add {name} --no-password` if the user does not exist yet, then `etcdctl user grant-role \
-         {name} root`",
+        "{refused}. This node's certificates identify it as {}. Taking a snapshot requires the root role: run `etcdctl \
+         user add {name} --no-password` if the user does not exist yet, then `etcdctl user grant-role {name} root`",
         all.join(", "),
     )
 }
@@ -289,8 +291,8 @@ mod tests {
         let silent = EtcdError::NoAnswer { url: url.clone(), within: Duration::from_secs(5) };
         assert_eq!(
             silent.to_string(),
-            "etcd at https://127.0.0.1:2379 does not answer within 5 s: is the etcd pod running? see `crictl ps -a | \
-             grep etcd`"
+            "etcd at https://127.0.0.1:2379 did not respond within 5 s: check that the etcd pod is running with \
+             `crictl ps -a | grep etcd`"
         );
         let slow = EtcdError::TooSlow { url, limit: Duration::from_secs(90), received: 7, total: 9 };
         assert!(slow.to_string().contains("limits.transferSeconds"), "{slow}");

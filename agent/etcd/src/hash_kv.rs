@@ -32,13 +32,13 @@ pub struct MemberHash {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MemberHashError {
     /// The revision is gone.
-    #[error("it has compacted its history beyond revision {0}")]
+    #[error("it has already compacted revision {0}")]
     Compacted(i64),
     /// The revision is not there yet.
     #[error("it has not reached revision {0} yet")]
     Behind(i64),
     /// Another member answered: a load balancer, or a list of members that changed.
-    #[error("another member, {0}, answers at its client URL")]
+    #[error("a different member, {0}, responds at its client URL")]
     Another(EtcdMemberId),
     /// It did not answer.
     #[error(transparent)]

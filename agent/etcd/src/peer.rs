@@ -41,7 +41,7 @@ pub async fn fetch_peer_cluster(url: &str, tls: Option<&TlsFiles>) -> Result<Etc
     let failed = |words: String| PeerError { url: url.to_owned(), words };
     match tokio::time::timeout(ANSWERS_WITHIN, ask(url, tls)).await {
         Ok(answer) => answer.map_err(|error| failed(error.to_string())),
-        Err(_elapsed) => Err(failed(format!("no answer within {} s", ANSWERS_WITHIN.as_secs()))),
+        Err(_elapsed) => Err(failed(format!("no response within {} s", ANSWERS_WITHIN.as_secs()))),
     }
 }
 
@@ -49,14 +49,14 @@ type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
 async fn ask(url: &str, tls: Option<&TlsFiles>) -> Result<EtcdClusterId, AnyError> {
     let uri: Uri = url.parse()?;
-    let host = uri.host().ok_or("it names no host")?.trim_matches(['[', ']']).to_owned();
+    let host = uri.host().ok_or("the URL has no host")?.trim_matches(['[', ']']).to_owned();
     let stream = TcpStream::connect((host.as_str(), uri.port_u16().unwrap_or(PEER_PORT))).await?;
     match (uri.scheme_str(), tls) {
         (Some("https"), Some(files)) => {
             let connector = TlsConnector::from(Arc::new(client_config(files)?));
             read_cluster(connector.connect(ServerName::try_from(host)?, stream).await?, &uri).await
         }
-        (Some("https"), None) => Err("there is no client certificate to connect to it with".into()),
+        (Some("https"), None) => Err("no client certificate is available for the connection".into()),
         _ => read_cluster(stream, &uri).await,
     }
 }

@@ -38,13 +38,13 @@ impl ReclaimedSpace {
     pub fn words(self) -> String {
         let Self { corrupt, nospace, is_defragmented, is_full } = self;
         let alarms = match (corrupt, nospace) {
-            (0, 0) => "no alarm is raised",
-            (0, _) => "the alarm NOSPACE of the snapshot was cleared",
-            (_, 0) => "the alarm CORRUPT of the snapshot was cleared",
-            (_, _) => "the alarms CORRUPT and NOSPACE of the snapshot were cleared",
+            (0, 0) => "no alarm is active",
+            (0, _) => "the NOSPACE alarm from the snapshot was cleared",
+            (_, 0) => "the CORRUPT alarm from the snapshot was cleared",
+            (_, _) => "the CORRUPT and NOSPACE alarms from the snapshot were cleared",
         };
         let how = if is_defragmented { "; the database was near its quota and was defragmented" } else { "" };
-        let full = if is_full { ", but the data in use still fills it: raise --quota-backend-bytes" } else { "" };
+        let full = if is_full { ", but it is still almost full: increase --quota-backend-bytes" } else { "" };
         format!("{alarms}{how}{full}")
     }
 }

@@ -107,7 +107,7 @@ impl SnapshotStream {
         };
         let first = match stream.receive().await {
             Ok(Some(message)) => message,
-            Ok(None) => return Err(stream.broken("etcd closed the stream before the first byte".into())),
+            Ok(None) => return Err(stream.broken("etcd closed the stream before sending any data".into())),
             // Nothing has come yet, so what the server says is an answer to the call and not a stream cut short.
             Err(SnapshotInterruption::Failed(error)) => return Err(EtcdError::from_client(&stream.url, &error)),
             Err(interruption) => return Err(stream.explain(interruption)),

@@ -115,7 +115,10 @@ pub async fn fetch_member(client: &MemberClient) -> Result<MemberStatus, EtcdErr
         false => Some(client.bounded(inner.member_list()).await?),
     };
     let Some(header) = status.header() else {
-        return Err(EtcdError::Refused { url: client.url().to_owned(), words: "its status has no header".into() });
+        return Err(EtcdError::Refused {
+            url: client.url().to_owned(),
+            words: "the status response has no header".into(),
+        });
     };
     let (alarms, errors) = split_errors(status.errors());
     let members = listed.iter().flat_map(|listed| listed.members()).map(|member| Member {

@@ -47,15 +47,15 @@ impl NodeError {
     }
 }
 
-/// Where things are, for layouts that are not understood by themselves.
+/// Paths on this node, for layouts that are not detected automatically.
 #[derive(Clone, Debug, clap::Args)]
 pub struct NodeArguments {
     #[command(flatten)]
     host: HostArguments,
-    /// Directory of lifeboat's own state.
+    /// Directory in which Lifeboat stores its state.
     #[arg(long, env = "LIFEBOAT_STATE_DIR", default_value = "/var/lib/lifeboat")]
     pub state_dir: PathBuf,
-    /// Directory of etcd's tools by minor version.
+    /// Directory of the etcd tools, with one subdirectory per minor version.
     #[arg(long, env = "LIFEBOAT_TOOLS_DIR", default_value = "/opt/lifeboat/tools")]
     pub tools_dir: PathBuf,
 }
@@ -215,9 +215,8 @@ pub fn directories_of(root: &HostRoot, found: &EtcdDiscovery) -> Result<EtcdDire
         let all = found.problems.iter().chain(&found.restore_problems).chain(&found.remarks);
         let words: Vec<&str> = all.map(String::as_str).collect();
         return Err(NodeError::Refused(format!(
-            "etcd's data volume, name and peer URLs could not all be found on this master: {}. If the manifests were \
-             moved out of the kubelet's directory, give their directory with --manifest-dir; see `lifeboat etcd \
-             validate`",
+            "cannot detect etcd's data volume, name or peer URLs on this node: {}. If you moved the manifests, add \
+             --manifest-dir DIR. To see what was detected, run `lifeboat etcd validate`",
             words.join("; ")
         )));
     };

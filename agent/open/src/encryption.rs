@@ -8,7 +8,7 @@ const SCHEME: &str = "unix://";
 
 /// The configuration with every socket of a KMS plugin where `place_of` finds it.
 pub fn reach_plugins(text: &str, place_of: impl Fn(&str) -> Option<PathBuf>) -> Result<String, String> {
-    let mut config: Value = serde_norway::from_str(text).map_err(|error| format!("it is no YAML: {error}"))?;
+    let mut config: Value = serde_norway::from_str(text).map_err(|error| format!("it is not valid YAML: {error}"))?;
     let resources = config.get_mut("resources").and_then(Value::as_sequence_mut).into_iter().flatten();
     let providers = resources.filter_map(|entry| entry.get_mut("providers")?.as_sequence_mut()).flatten();
     for endpoint in providers.filter_map(|provider| provider.get_mut("kms")?.get_mut("endpoint")) {
@@ -16,7 +16,8 @@ pub fn reach_plugins(text: &str, place_of: impl Fn(&str) -> Option<PathBuf>) -> 
         let path = url.strip_prefix(SCHEME).unwrap_or_default();
         let place = place_of(path).ok_or_else(|| {
             format!(
-                "its KMS plugin at {url} is not to be found here: open the backup on a master where that plugin runs"
+                "its KMS plugin at {url} was not found on this host: open the backup on a control-plane node where \
+                 that plugin runs"
             )
         })?;
         *endpoint = Value::String(format!("{SCHEME}{}", place.display()));
@@ -42,7 +43,7 @@ mod tests {
         let moved = reach_plugins(config, |path| Some(PathBuf::from(format!("/proc/1/root{path}")))).unwrap();
         assert!(moved.contains("unix:///proc/1/root/run/kms.sock") && moved.contains("c2VjcmV0"), "{moved}");
         let refused = reach_plugins(config, |_| None).unwrap_err();
-        assert!(refused.contains("unix:///run/kms.sock") && refused.contains("on a master"), "{refused}");
+        assert!(refused.contains("unix:///run/kms.sock") && refused.contains("on a control-plane node"), "{refused}");
         assert!(reach_plugins("{", |_| None).is_err());
     }
 

@@ -46,7 +46,7 @@ impl LoopbackNetwork {
         let task = Box::new(move |runtime: &Runtime| {
             let _ = answer.send(runtime.block_on(task()));
         });
-        self.tasks.send(task).map_err(|_ended| io::Error::other("the thread of the network has ended"))?;
+        self.tasks.send(task).map_err(|_ended| io::Error::other("the thread of the network namespace has exited"))?;
         outcome.await.map_err(io::Error::other)
     }
 }

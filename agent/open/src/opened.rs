@@ -65,28 +65,28 @@ pub struct OpenRequest {
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     #[error(
-        "a backup is opened in a network namespace of its own, and none can be made ({0}): run this as root; a \
-         container needs CAP_SYS_ADMIN"
+        "cannot create the network namespace that isolates an opened backup ({0}): run this command as root. In a \
+         container, CAP_SYS_ADMIN is also required"
     )]
     Network(io::Error),
     #[error(transparent)]
     File(#[from] FileWriteError),
     #[error("{program} cannot be started: {source}", program = .program.display())]
     Start { program: PathBuf, source: io::Error },
-    #[error("no certificate can be made: {0}")]
+    #[error("cannot create certificates for the backup's copy: {0}")]
     Certificate(#[from] rcgen::Error),
     #[error("{tool} cannot unpack the snapshot: {words}", tool = .tool.display())]
     Unpack { tool: PathBuf, words: String },
     /// A server of the copy ended.
     #[error("{0}")]
     Ended(String),
-    #[error("{program} of the backup's copy was not ready within {} s: {words}", .within.as_secs())]
+    #[error("{program} for the backup's copy was not ready within {} s: {words}", .within.as_secs())]
     Late { program: &'static str, within: Duration, words: String },
-    #[error("APIServices and conversion webhooks cannot be taken out of the backup's copy: {0}")]
+    #[error("cannot remove APIServices and conversion webhooks from the backup's copy: {0}")]
     Prepare(#[from] kube::Error),
-    #[error("cannot listen on 127.0.0.1: {0}; choose another --port, or leave it out for a free one")]
+    #[error("cannot listen on 127.0.0.1: {0}; choose another --port, or omit the flag to use a free port")]
     Listen(io::Error),
-    #[error("stopped before the backup was open")]
+    #[error("stopped before the backup was opened")]
     Stopped,
 }
 
@@ -194,8 +194,8 @@ fn explain_full_disk(error: OpenError, place: &Path) -> OpenError {
         return error;
     }
     OpenError::Ended(format!(
-        "the disk of {} ran full, and the copy is removed: make room, or open the backup on another master or with \
-         another --state-dir ({error})",
+        "the disk that contains {} is full, so the backup's copy was deleted: free up disk space, use another \
+         --state-dir, or open the backup on another control-plane node ({error})",
         place.parent().unwrap_or(place).display()
     ))
 }
@@ -205,7 +205,7 @@ fn failed_checks(answer: &str) -> String {
     let failed = answer.lines().filter_map(|line| line.strip_prefix("[-]")?.split(' ').next());
     match failed.collect::<Vec<_>>().as_slice() {
         [] => answer.lines().next().unwrap_or_default().to_owned(),
-        checks => format!("it waits for {}", checks.join(", ")),
+        checks => format!("failing readiness checks: {}", checks.join(", ")),
     }
 }
 
@@ -265,7 +265,7 @@ async fn unpack(tool: &Path, place: &Path) -> Result<(), OpenError> {
     let output = output.map_err(|source| OpenError::Start { program: tool.to_owned(), source })?;
     if !output.status.success() {
         let words = String::from_utf8_lossy(&output.stderr);
-        let words = words.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("it says nothing").to_owned();
+        let words = words.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("no error output").to_owned();
         return Err(OpenError::Unpack { tool: tool.to_owned(), words });
     }
     Ok(remove_file(&snapshot)?)
@@ -336,7 +336,9 @@ impl CopyStart {
     }
 
     async fn preparing_client(&self) -> Result<Client, OpenError> {
-        let unusable = |error: String| OpenError::Ended(format!("the copy's own kubeconfig cannot be used: {error}"));
+        let unusable = |error: String| {
+            OpenError::Ended(format!("the internal kubeconfig for the backup's copy cannot be used: {error}"))
+        };
         let kubeconfig: Kubeconfig =
             serde_json::from_value(self.preparer.clone()).map_err(|error| unusable(error.to_string()))?;
         let config = Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await;

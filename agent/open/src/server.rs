@@ -48,12 +48,12 @@ impl CopyServer {
         // Its log then ends with whatever it happened to say.
         if status.signal() == Some(Signal::KILL.as_raw()) {
             return Some(format!(
-                "{} of the copy was killed, as programs are when memory runs out: open the backup again, on a host \
-                 with more memory if this repeats",
+                "{} for the backup's copy was killed, possibly because the host ran out of memory: open the backup \
+                 again. If this happens again, use a host with more memory",
                 self.name
             ));
         }
-        Some(format!("{} ended ({status}): {}", self.name, self.last_words()))
+        Some(format!("{} exited ({status}): {}", self.name, self.last_words()))
     }
 
     /// The last complaint in its log.
@@ -82,8 +82,9 @@ impl Drop for CopyServer {
 fn complaint(log: &str) -> String {
     const HIDDEN: [&str; 2] = ["identity transformer tried to read encrypted data", "no matching prefix found"];
     if HIDDEN.iter().any(|words| log.contains(words)) {
-        return "the backup holds objects that are encrypted at rest, and not with the keys that it was given: pass \
-             --encryption-provider-config with the file that the masters had then"
+        return "the backup contains objects that are encrypted at rest, and the provided keys cannot decrypt them: \
+            pass --encryption-provider-config with the file that the control-plane nodes used at the time of the \
+            backup"
             .to_owned();
     }
     let is_complaint = |line: &&str| {
@@ -96,16 +97,16 @@ fn complaint(log: &str) -> String {
         && let Some((kind, version)) = lines().find_map(unknown_version)
     {
         return format!(
-            "the backup holds a {kind} stored as {version}, which this version of Kubernetes cannot read: run \
+            "the backup contains a {kind} stored as {version}, which this version of Kubernetes cannot read: run \
              `lifeboat backup open` with the --kube-apiserver of the version that wrote the backup"
         );
     }
     let line = fatal.or_else(|| lines().find(is_complaint)).or_else(|| lines().next());
-    let line = line.unwrap_or("it said nothing").trim();
+    let line = line.unwrap_or("its log is empty").trim();
     if UNKNOWN_SETTING.iter().any(|words| line.contains(words)) {
         return format!(
-            "it does not know a setting of the API server that runs here: open the backup on a host where none runs \
-             ({line})"
+            "it does not support a setting that was copied from the API server on this host: open the backup on a host \
+             that runs no API server ({line})"
         );
     }
     line.to_owned()
@@ -128,7 +129,7 @@ mod tests {
                    flag\"\nUsage: kube-apiserver\n";
         assert!(complaint(log).ends_with("err=\"unknown flag\""));
         assert_eq!(complaint("I1224 fine\nW1224 less so\n\n"), "W1224 less so");
-        assert_eq!(complaint(""), "it said nothing");
+        assert_eq!(complaint(""), "its log is empty");
         let old = r#"E1224 1 r.go:2] err="no kind \"Job\" is registered for version \"batch/v2\" in scheme""#;
         assert!(complaint(old).contains("a Job stored as batch/v2, which"));
         let encrypted = "E1224 07:00:01.1 1 c.go:1] identity transformer tried to read encrypted data\nI1224 x\n";

@@ -146,7 +146,7 @@ async fn a_file_that_etcd_does_not_hold_is_not_read() {
     let copy = server.data_dir.path().join("copy.db");
     std::fs::copy(server.database(), &copy).unwrap();
     let words = snapshot.read_from(&copy).await.unwrap_err();
-    assert!(words.contains("no etcd has it open"), "{words}");
+    assert!(words.contains("no etcd process has it open"), "{words}");
     // Held by somebody, and behind what is sent.
     assert!(server.fill(1, 100).await);
     let holder = std::fs::File::open(&copy).unwrap();

@@ -66,7 +66,7 @@ impl SnapshotStream {
             open(&path, told).map_err(|error| format!("{}: {error}", path.display()))
         });
         let opened =
-            timeout(self.limits.no_progress, opening).await.map_err(|_| "its disk does not answer".to_owned())?;
+            timeout(self.limits.no_progress, opening).await.map_err(|_| "its disk is not responding".to_owned())?;
         let file = opened.map_err(|error| error.to_string())??;
         let database = HeldDatabaseFile { file, connection: self.connection.clone() };
         self.held = Some(HeldDatabase { database: Arc::new(database), pieces: VecDeque::new() });
@@ -148,7 +148,7 @@ fn open(path: &Path, told: u64) -> io::Result<File> {
     // One that was put in its place is behind: etcd ends a transaction before it begins a snapshot.
     match newest_transaction(&head) {
         Some(newest) if newest >= told => Ok(file),
-        Some(_) | None => Err(io::Error::other("it is not the database that etcd sends")),
+        Some(_) | None => Err(io::Error::other("it is not the database that etcd is sending")),
     }
 }
 
@@ -177,7 +177,7 @@ fn check_lock(file: &File) -> io::Result<()> {
         Err(TryLockError::Error(error)) => Err(error),
         Ok(()) => {
             file.unlock()?;
-            Err(io::Error::other("no etcd has it open"))
+            Err(io::Error::other("no etcd process has it open"))
         }
     }
 }

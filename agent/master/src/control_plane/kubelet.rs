@@ -64,8 +64,7 @@ impl KubeletUnit {
 }
 
 fn not_running() -> String {
-    "the kubelet on this master is not running, or exits soon after each start: `journalctl -u kubelet` says why"
-        .to_owned()
+    "the kubelet on this node is not running, or exits soon after each start: check `journalctl -u kubelet`".to_owned()
 }
 
 /// Why the kubelet of this master would not come back from a restart, in words; nothing where the host has no systemd

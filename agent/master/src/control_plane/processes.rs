@@ -111,7 +111,7 @@ pub fn end_processes(
             }
         }
         if begun.elapsed() > patience + KILLED_WITHIN {
-            return Err(format!("process {} ({}) does not exit", first.id, first.program));
+            return Err(format!("process {} ({}) did not exit, even after SIGKILL", first.id, first.program));
         }
         std::thread::sleep(LOOK_OFTEN / 2);
     }

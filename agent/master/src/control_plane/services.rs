@@ -64,7 +64,7 @@ pub async fn fetch_units(names: &str) -> Result<KublrUnits, HostControlError> {
 async fn run(mut command: Command, arguments: &[&str]) -> io::Result<String> {
     command.args(arguments).stdin(Stdio::null()).kill_on_drop(true);
     let ended = tokio::time::timeout(PATIENCE, command.output()).await;
-    let output = ended.map_err(|_| io::Error::other(format!("systemctl {arguments:?} does not finish")))??;
+    let output = ended.map_err(|_| io::Error::other(format!("systemctl {arguments:?} timed out")))??;
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }

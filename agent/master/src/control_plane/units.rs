@@ -22,7 +22,7 @@ pub fn parse_names(list: &str) -> Result<[&str; 3], String> {
     let names: Vec<&str> = list.split(',').map(|name| name.trim().trim_end_matches(".service")).collect();
     match names.as_slice() {
         [kublr, kubelet, runtime] if names.iter().all(|name| !name.is_empty()) => Ok([*kublr, *kubelet, *runtime]),
-        _ => Err("give three service names, as in kublr,kublr-kubelet,docker".to_owned()),
+        _ => Err("specify three service names, for example kublr,kublr-kubelet,docker".to_owned()),
     }
 }
 
@@ -38,7 +38,7 @@ pub fn find_units(listing: &str, names: &str) -> Result<KublrUnits, String> {
     };
     let service = |name: &str| {
         find(name, "service").map(|(unit, _)| unit.to_owned()).ok_or_else(|| {
-            format!("this master has no service {name}: give the names of Kublr's services with --kublr-services")
+            format!("this node has no service {name}: specify the names of Kublr's services with --kublr-services")
         })
     };
     let [kublr, kubelet, runtime] = parse_names(names)?;

@@ -24,7 +24,9 @@ use crate::host::encoding::decode_text;
 pub enum DecryptError {
     #[error("it is encrypted by the KMS plugin {0}")]
     Kms(String),
-    #[error("it is encrypted with the key {0}, and the encryption configuration has no such key, or a different one")]
+    #[error(
+        "it is encrypted with the key {0}, which is missing or has a different value in the encryption configuration"
+    )]
     NoKey(String),
 }
 
@@ -52,7 +54,8 @@ pub struct AtRestKeys {
 
 impl AtRestKeys {
     pub fn parse(configuration: &[u8]) -> Result<Self, String> {
-        let unreadable = || "the encryption configuration is not an EncryptionConfiguration in YAML".to_owned();
+        let unreadable =
+            || "the encryption configuration is not a valid EncryptionConfiguration in YAML format".to_owned();
         let text = Zeroizing::new(decode_text(configuration.to_vec()).map_err(|_| unreadable())?);
         // Only the first document counts, as for the API server.
         let first =

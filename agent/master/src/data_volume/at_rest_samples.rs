@@ -72,11 +72,11 @@ impl StoredGroup {
         Some(match self.readability {
             Readability::Readable(_) | Readability::Kms => return None,
             Readability::NoProvider if label == IDENTITY => {
-                format!("{resource} are stored unencrypted, and the provider identity is not configured for them")
+                format!("{resource} are stored unencrypted, but their encryption providers do not include `identity`")
             }
             Readability::NoProvider => format!("{resource} need the key {label}, which is not configured for them"),
             Readability::OtherKey => {
-                format!("{resource} need the key {label}, and the configured key of that name is a different one")
+                format!("{resource} need the key {label}, but the configured key with that name has a different value")
             }
         })
     }

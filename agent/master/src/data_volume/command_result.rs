@@ -13,38 +13,39 @@ use crate::host::optional_file::read_json;
 /// The one command that etcd's pod obeys.
 pub const REINITIALIZE: &str = "reinitialize";
 
-/// What became of it.
+/// The outcome of the command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[schemars(rename = "Outcome")]
 pub enum CommandOutcome {
-    /// It is being done.
+    /// The command is in progress.
     Running,
-    /// It is done.
+    /// The command succeeded.
     Done,
-    /// It was not begun; nothing was changed.
+    /// The command was refused. Nothing was changed.
     Refused,
-    /// It was begun and did not work; etcd runs as before.
+    /// The command started and failed. etcd runs as before.
     Failed,
-    /// Another pod than lifeboat's has answered, in words of its own; never in the file, only shown.
+    /// An etcd pod that does not run Lifeboat's supervisor responded in its own format. This value appears only in
+    /// output, never in the file.
     Answered,
 }
 
-/// What became of a command.
+/// The result of a command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CommandResult {
-    /// Version of this document.
+    /// Format version of this document.
     pub format_version: String,
-    /// The command, as far as it can be shown.
+    /// The command, without control characters and truncated to 64 characters.
     pub command: String,
-    /// What became of it.
+    /// The outcome of the command.
     pub outcome: CommandOutcome,
-    /// In words.
+    /// Human-readable description of the outcome.
     pub message: String,
-    /// When it was seen.
+    /// When the command was received.
     #[schemars(with = "String")]
     pub start_time: Timestamp,
-    /// When it was over.
+    /// When the command finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub completion_time: Option<Timestamp>,
@@ -82,6 +83,6 @@ pub fn answer_command(
 ) {
     let result = CommandResult::new(command, outcome, words, begun, Timestamp::now());
     if let Err(error) = result.write(&place.command_result()) {
-        tracing::error!(%error, "command-result cannot be written");
+        tracing::error!(%error, "cannot write the command-result file");
     }
 }

@@ -40,7 +40,7 @@ pub fn read_names(directory: &Path) -> Result<Vec<String>, DataVolumeError> {
 /// Renames, and sees to it that a power cut cannot undo half of it.
 pub fn rename_durably(from: &Path, to: &Path, flags: RenameFlags) -> Result<(), DataVolumeError> {
     renameat_with(CWD, from, CWD, to, flags)
-        .map_err(|error| DataVolumeError::disk("put in place", to)(error.into()))?;
+        .map_err(|error| DataVolumeError::disk("moved into place", to)(error.into()))?;
     sync_parent(from)?;
     Ok(sync_parent(to)?)
 }
@@ -60,9 +60,9 @@ pub fn check_data_movable(place: &EtcdDirectories) -> Result<(), DataVolumeError
     check_movable(&member)?;
     if let Some(mount) = find_mount_below(&member)? {
         return Err(DataVolumeError::Layout(format!(
-            "{} is a mount point within etcd's data: a restore would move it aside with the old data, and after the \
-             next boot it would hide the restored data. Stop etcd, unmount it and remove it from /etc/fstab; to keep \
-             the WAL on its own disk, use etcd's --wal-dir",
+            "{} is a mount point inside etcd's data. A restore would move it aside with the old data, and after the \
+             next reboot it would hide the restored data. Stop etcd, unmount it and remove it from /etc/fstab. To \
+             keep the WAL on its own disk, use etcd's --wal-dir",
             mount.display()
         )));
     }
@@ -83,8 +83,8 @@ fn check_movable(path: &Path) -> Result<(), DataVolumeError> {
         return Ok(());
     }
     Err(DataVolumeError::Layout(format!(
-        "{} is a mount point, which cannot be swapped with another directory: if it is a mount point only in etcd's \
-         pod, restore on the master itself with --perform; otherwise have etcd use a directory below it",
+        "{} is a mount point, so it cannot be swapped with another directory. If it is a mount point only in etcd's \
+         pod, restore on the node itself with --perform. Otherwise, configure etcd to use a subdirectory of it",
         path.display()
     )))
 }
@@ -142,8 +142,8 @@ pub fn try_exchange(directory: &Path) -> Result<(), DataVolumeError> {
     }
     tried.map_err(|error| {
         DataVolumeError::Layout(format!(
-            "the file system of {} cannot exchange two directories in one step ({error}), and without that a power \
-             cut could leave no data in place",
+            "the file system of {} cannot swap two directories atomically ({error}). A restore requires this, because \
+             a power failure could otherwise leave etcd without data",
             directory.display()
         ))
     })

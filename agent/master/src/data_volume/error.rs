@@ -11,12 +11,13 @@ pub enum DataVolumeError {
     Disk { step: &'static str, path: PathBuf, source: std::io::Error },
     #[error(transparent)]
     Write(#[from] FileWriteError),
-    #[error("{path} is not a journal of this version of lifeboat: {words}", path = .path.display())]
+    #[error("{path} is not a journal that this version of lifeboat can read: {words}", path = .path.display())]
     BadJournal { path: PathBuf, words: String },
     #[error("{path}: {words}", path = .path.display())]
     UnusableJournal { path: PathBuf, words: String },
-    #[error("{path} has {available} bytes free and needs {needed}: make room, nothing was changed. `lifeboat \
-         restore cleanup` lists the old data of earlier restores, and removes what you no longer need",
+    #[error("not enough disk space: {path} has {available} bytes free and needs {needed}. Nothing was changed. Free up \
+             disk space and try again. `lifeboat restore cleanup` lists the old data of earlier restores, and can \
+             delete it",
              path = .path.display())]
     NoSpace { path: PathBuf, available: u64, needed: u64 },
     #[error("{0}")]

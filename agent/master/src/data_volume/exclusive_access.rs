@@ -29,7 +29,7 @@ pub struct FileLock {
 
 pub fn lock_node(place: &EtcdDirectories) -> Result<FileLock, DataVolumeError> {
     crashsafe::make_directory(&place.own_directory(), 0o700)?;
-    lock_file(&place.lock(), "another lifeboat process is working on this master's etcd data; wait for it")
+    lock_file(&place.lock(), "another lifeboat process is working on this node's etcd data; wait for it to finish")
 }
 
 /// Locks a file that is there for nothing else. `words` say who has it otherwise.
@@ -78,7 +78,7 @@ pub fn check_no_open_files(place: &EtcdDirectories) -> Result<(), DataVolumeErro
         if FileSet::open_in(&process.path()).meet(&files) {
             let name = std::fs::read_to_string(process.path().join("comm")).unwrap_or_default();
             return Err(DataVolumeError::InUse(format!(
-                "process {id} ({}) has files of etcd's data open: stop it first",
+                "process {id} ({}) has etcd data files open: stop it first",
                 name.trim()
             )));
         }

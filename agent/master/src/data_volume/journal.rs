@@ -72,8 +72,7 @@ pub struct JournalFile<R: Summable = JournalRecord> {
 impl<R: Summable> JournalFile<R> {
     /// Opens the journal in the directory of a change; what is read is on the disk when this returns.
     pub fn open(directory: &Path) -> Result<Self, DataVolumeError> {
-        let lock =
-            lock_file(&executor_lock_in(directory), "another executor of this restore is running on this master")?;
+        let lock = lock_file(&executor_lock_in(directory), "another executor of this restore is running on this node")?;
         let path = journal_in(directory);
         let bytes = std::fs::read(&path).map_err(DataVolumeError::disk("read", &path))?;
         let (entries, good) = match decode(&bytes).map_err(|error| unusable(&path, error))? {
@@ -106,8 +105,7 @@ impl<R: Summable> JournalFile<R> {
     /// done upon it, and the journal must be opened anew.
     pub fn append(&mut self, record: R) -> Result<(), DataVolumeError> {
         let (path, elapsed) = (&self.path, self.elapsed());
-        let closed =
-            || unusable(path, "an earlier write failed; the journal must be read again before more is written");
+        let closed = || unusable(path, "an earlier write failed; the journal must be read again before the next write");
         let mut file = self.file.take().ok_or_else(closed)?;
         let entry = entry_at(self.entries.len(), elapsed, record);
         let line = encode(&entry).map_err(|error| unusable(path, error))?;

@@ -31,7 +31,7 @@ impl DataOwner {
 
     pub fn apply_to(self, path: &Path) -> Result<(), DataVolumeError> {
         std::os::unix::fs::lchown(path, Some(self.uid), Some(self.gid))
-            .map_err(DataVolumeError::disk("given its owner", path))
+            .map_err(DataVolumeError::disk("assigned to its owner", path))
     }
 
     pub fn run(self, command: &mut Command) {
@@ -54,7 +54,7 @@ pub fn check_space_with_snapshot(place: &EtcdDirectories, size: u64) -> Result<(
 fn check_free(place: &EtcdDirectories, bytes: u64) -> Result<(), DataVolumeError> {
     let wal = place.wal_dir.iter().map(|wal| (wal, WAL_ROOM));
     for (path, bytes) in std::iter::once((&place.data_dir, bytes)).chain(wal) {
-        let space = read_space(path).map_err(DataVolumeError::disk("asked for free space", path))?;
+        let space = read_space(path).map_err(DataVolumeError::disk("checked for free space", path))?;
         let needed = space.needed_for(bytes);
         if space.available < needed {
             return Err(DataVolumeError::NoSpace { path: path.clone(), available: space.available, needed });

@@ -52,7 +52,7 @@ pub fn adopt_released_run(place: &EtcdDirectories) -> Result<(), DataVolumeError
     let bad = |words: String| DataVolumeError::BadJournal { path: path.clone(), words };
     let journal: ReleasedMemberJournal = serde_json::from_slice(&bytes).map_err(|error| bad(error.to_string()))?;
     if journal.format_version != FORMAT {
-        return Err(bad(format!("its version is {}", journal.format_version)));
+        return Err(bad(format!("its format version is {}", journal.format_version)));
     }
     let records = records_of(place, &journal)?;
     let ReleasedMemberJournal { cluster_id, endpoints, begun, .. } = journal;

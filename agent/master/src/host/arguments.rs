@@ -172,9 +172,7 @@ fn scalar(value: &Value) -> Option<String> {
 fn read_environment(container: &PodContainer, prefix: &str, arguments: &mut ServerArguments) {
     arguments.has_more = container.has_more_env;
     if container.has_more_env {
-        arguments
-            .unknown
-            .push("envFrom takes variables from other objects: write them into the manifest itself".into());
+        arguments.unknown.push("envFrom reads variables from other objects: set them directly in the manifest".into());
     }
     for (name, value) in &container.env {
         let Some(flag) = name.strip_prefix(prefix) else { continue };

@@ -12,7 +12,7 @@ use x509_parser::pem::Pem;
 pub enum CertificateError {
     #[error("certificate {path} cannot be read: {source}")]
     Unreadable { path: PathBuf, source: std::io::Error },
-    #[error("{path} holds no certificate in PEM: {words}")]
+    #[error("{path} does not contain a PEM-encoded certificate: {words}")]
     NotPem { path: PathBuf, words: String },
 }
 

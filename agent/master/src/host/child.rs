@@ -24,7 +24,7 @@ pub fn announce_program() {
 /// Fails where this process is another program, such as that of a test.
 pub fn own_command(name: &str) -> std::io::Result<Command> {
     if !IS_LIFEBOAT.load(Ordering::Relaxed) {
-        return Err(std::io::Error::other("this process is not the program lifeboat"));
+        return Err(std::io::Error::other("this process is not the lifeboat binary"));
     }
     let mut command = Command::new("/proc/self/exe");
     command.arg(name);
@@ -41,7 +41,7 @@ pub fn child_command(program: impl Into<OsString>) -> Command {
 
 /// Becomes the other program; comes back only where that failed.
 pub fn exec_program(parent: i32, words: &[OsString]) -> std::io::Error {
-    let [program, arguments @ ..] = words else { return std::io::Error::other("no program") };
+    let [program, arguments @ ..] = words else { return std::io::Error::other("no command was specified") };
     if let Err(error) = set_parent_process_death_signal(Some(Signal::KILL)) {
         return error.into();
     }

@@ -39,7 +39,7 @@ pub fn make_directory(path: &Path, mode: u32) -> Result<(), FileWriteError> {
     }
     match DirBuilder::new().mode(mode).create(path) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists && path.is_dir() => return Ok(()),
-        made => made.map_err(FileWriteError::at("made", path))?,
+        made => made.map_err(FileWriteError::at("created", path))?,
     }
     // Whom the directory above belongs to could have put something else in its place: that is not followed.
     let flags = (OFlags::DIRECTORY | OFlags::NOFOLLOW).bits();
@@ -50,7 +50,7 @@ pub fn make_directory(path: &Path, mode: u32) -> Result<(), FileWriteError> {
 
 /// Gives what root has just made to whoever the directory it is in belongs to.
 pub fn inherit_owner(made: &File, path: &Path) -> Result<(), FileWriteError> {
-    let step = FileWriteError::at("given its owner", path);
+    let step = FileWriteError::at("assigned to its owner", path);
     let owners = std::fs::metadata(directory_of(path)).and_then(|above| Ok((above, made.metadata()?)));
     let (above, own) = match owners {
         Ok(owners) => owners,
@@ -70,7 +70,8 @@ pub fn inherit_owner(made: &File, path: &Path) -> Result<(), FileWriteError> {
 /// 0755).
 pub fn make_private_directory(path: &Path) -> Result<(), FileWriteError> {
     make_directory(path, 0o700)?;
-    std::fs::set_permissions(path, Permissions::from_mode(0o700)).map_err(FileWriteError::at("made private", path))
+    std::fs::set_permissions(path, Permissions::from_mode(0o700))
+        .map_err(FileWriteError::at("restricted to its owner", path))
 }
 
 pub fn replace_file(path: &Path, content: &[u8], mode: u32) -> Result<(), FileWriteError> {
@@ -162,7 +163,8 @@ impl TemporaryFile {
             .open(&temporary.0)
             .map_err(FileWriteError::at("created", path))?;
         // The umask had a say in the mode above; this has not.
-        file.set_permissions(Permissions::from_mode(mode)).map_err(FileWriteError::at("given its mode", path))?;
+        file.set_permissions(Permissions::from_mode(mode))
+            .map_err(FileWriteError::at("assigned its permissions", path))?;
         inherit_owner(&file, path)?;
         file.write_all(content).map_err(FileWriteError::at("written", path))?;
         file.sync_all().map_err(FileWriteError::at("synced", path))?;

@@ -92,28 +92,28 @@ impl DistributionMarker {
     }
 }
 
-/// What kind of control plane a master is part of.
+/// The type of control plane that a node belongs to.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 pub enum Platform {
-    /// kubeadm and alike: the kubelet starts etcd from a manifest.
+    /// kubeadm and similar: the kubelet starts etcd from a static pod manifest.
     StaticPods,
     /// Kublr.
     Kublr,
-    /// k3s; recognised, not understood.
+    /// k3s. Detected, but its layout is not supported.
     K3s,
-    /// RKE2; recognised, not understood.
+    /// RKE2. Detected, but its layout is not supported.
     Rke2,
-    /// Talos; recognised, not understood.
+    /// Talos. Detected, but its layout is not supported.
     Talos,
-    /// OpenShift; recognised, not understood.
+    /// OpenShift. Detected, but its layout is not supported.
     OpenShift,
-    /// k0s; recognised, not understood.
+    /// k0s. Detected, but its layout is not supported.
     K0s,
-    /// MicroK8s; recognised, not understood.
+    /// MicroK8s. Detected, but its layout is not supported.
     MicroK8s,
-    /// kOps, whose etcd-manager runs etcd; recognised, not understood.
+    /// kOps, where etcd-manager runs etcd. Detected, but its layout is not supported.
     Kops,
-    /// Nothing known was found.
+    /// No known platform was detected.
     #[default]
     Unknown,
 }
@@ -146,18 +146,18 @@ pub struct EtcdOverrides {
     pub data_dir: Option<PathBuf>,
 }
 
-/// Three files that open etcd's client port; paths of the host.
+/// TLS files for connecting to etcd as a client. Paths are on the host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 pub struct CredentialFiles {
     /// CA that signed etcd's server certificate.
     pub ca: PathBuf,
     /// Client certificate.
     pub cert: PathBuf,
-    /// Its key.
+    /// Private key of the client certificate.
     pub key: PathBuf,
 }
 
-/// Files that the API server was told of and that a restore must match; paths of the host.
+/// Files in the API server's configuration that must match the backup in a restore. Paths are on the host.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ApiServerFiles {
@@ -167,12 +167,12 @@ pub struct ApiServerFiles {
     pub service_account_keys: Vec<PathBuf>,
 }
 
-/// What is known of this master's etcd. Paths are those of the host.
+/// The detected configuration of this node's etcd. Paths are on the host.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "Discovery")]
 pub struct EtcdDiscovery {
-    /// Kind of control plane.
+    /// Type of control plane.
     pub platform: Platform,
     /// The manifest that starts etcd.
     pub manifest: Option<PathBuf>,
@@ -182,14 +182,14 @@ pub struct EtcdDiscovery {
     pub name: Option<String>,
     /// Data directory.
     pub data_dir: Option<PathBuf>,
-    /// Root of the volume that the data directory lies in: where the etcd pod's control files are.
+    /// Root of the volume that contains the data directory. The etcd pod's control files are stored there.
     pub volume: Option<PathBuf>,
-    /// Where etcd's container sees that root.
+    /// Mount path of that volume in etcd's container.
     pub volume_mount: Option<PathBuf>,
-    /// Separate directory of the WAL.
+    /// WAL directory, if etcd uses a separate one.
     pub wal_dir: Option<PathBuf>,
-    /// Whether that directory is the root of a volume in etcd's container: there it cannot change places with another
-    /// one.
+    /// Whether the WAL directory is the root of a volume in etcd's container. If so, it cannot be swapped with another
+    /// directory there.
     pub is_wal_volume: bool,
     /// Why etcd cannot be run alone and for this host only, as a restore of all needs it, in words.
     #[serde(skip)]
@@ -220,32 +220,32 @@ pub struct EtcdDiscovery {
     /// Two places that are told for the data, in words; settled by saying which.
     #[serde(skip)]
     pub volume_conflict: Option<String>,
-    /// Where etcd listens for clients.
+    /// URLs on which etcd listens for clients.
     pub listen_client_urls: Vec<String>,
-    /// What etcd tells clients.
+    /// URLs that etcd advertises to clients.
     pub advertise_client_urls: Vec<String>,
-    /// What etcd tells its peers.
+    /// URLs that etcd advertises to its peers.
     pub peer_urls: Vec<String>,
-    /// Where etcd listens for its peers.
+    /// URLs on which etcd listens for its peers.
     pub listen_peer_urls: Vec<String>,
-    /// `--initial-cluster`, `name=url` each. Not the truth about members: on the master that kubeadm init made, itself
-    /// alone.
+    /// The entries of `--initial-cluster`, each as `name=url`. This is not the current member list: on the node that
+    /// `kubeadm init` created, it lists only that node.
     pub initial_cluster: Vec<String>,
-    /// The one URL the agent uses: this node's own member, by loopback where it listens there.
+    /// The URL that the agent uses to connect to this node's member. A loopback address is preferred.
     pub endpoint: Option<String>,
-    /// Certificates to try, best first; the first whose files exist is used.
+    /// Client certificates in order of preference. The first one whose files exist is used.
     pub credentials: Vec<CredentialFiles>,
-    /// Quota of the database in bytes, where it is set; a negative one means that there is none at all.
+    /// Database quota in bytes, if set. A negative value means that there is no quota.
     pub quota: Option<i64>,
     /// Image of the etcd container.
     pub image: Option<String>,
-    /// Version that the image's tag promises.
+    /// etcd version according to the image tag.
     pub version_hint: Option<String>,
     /// etcd's feature gates, `Name=value`.
     pub feature_gates: Vec<String>,
-    /// What a restore must find unchanged.
+    /// API server files that must match the backup in a restore.
     pub api_server: ApiServerFiles,
-    /// Port of this node's API server, where its manifest is there.
+    /// Port of this node's API server, if its manifest was found.
     pub api_server_port: Option<u16>,
     /// The one address at which it listens, where it does not at all.
     #[serde(skip)]
@@ -253,15 +253,15 @@ pub struct EtcdDiscovery {
     /// Where that API server keeps everything in etcd, its `--etcd-prefix`.
     #[serde(skip)]
     pub etcd_prefix: Option<String>,
-    /// Whether that API server is told of no etcd but by loopback.
+    /// Whether that API server connects to etcd only through loopback addresses.
     pub is_api_server_loopback: Option<bool>,
-    /// Where a value comes from, by its name in this structure, for those with more than one possible source.
+    /// The source of each value that has more than one possible source, by field name.
     pub sources: BTreeMap<&'static str, String>,
-    /// What keeps a restore from being done on this master by Lifeboat, in words.
+    /// Problems that prevent Lifeboat from restoring on this node.
     pub restore_problems: Vec<String>,
-    /// What keeps backups from being taken here, in words.
+    /// Problems that prevent backups on this node.
     pub problems: Vec<String>,
-    /// What is odd or missing and does not hinder backups, in words.
+    /// Unusual or missing settings that do not prevent backups.
     pub remarks: Vec<String>,
 }
 
@@ -277,7 +277,7 @@ pub fn discover(facts: &HostFacts, overrides: &EtcdOverrides) -> EtcdDiscovery {
         read_etcd(server, facts, &mut found);
     } else if let Some(url) = platform::etcd_of_service(facts, &servers, found.platform) {
         found.remarks.push(format!(
-            "no manifest in {} runs etcd, but the API server uses an etcd on this master: assuming that it runs as a \
+            "no manifest in {} runs etcd, but the API server uses an etcd on this node: assuming that etcd runs as a \
              service, and connecting to {url} with the API server's certificate",
             facts.manifest_dir.display()
         ));
@@ -299,7 +299,7 @@ pub fn discover(facts: &HostFacts, overrides: &EtcdOverrides) -> EtcdDiscovery {
     found.restore_problems.extend(found.volume_conflict.take());
     if found.endpoint.as_deref().is_some_and(|url| url.starts_with("https://")) && found.credentials.is_empty() {
         found.problems.push(
-            "no client certificate for etcd was found on this master: give --etcd-ca, --etcd-cert and --etcd-key"
+            "no client certificate for etcd was found on this node: specify --etcd-ca, --etcd-cert and --etcd-key"
                 .into(),
         );
     }
@@ -318,8 +318,8 @@ fn apply_overrides(overrides: &EtcdOverrides, facts: &HostFacts, found: &mut Etc
         let served = loopback_urls(&found.listen_client_urls);
         if found.alone_problem.is_none() && !served.iter().any(|served| served == url.trim_end_matches('/')) {
             found.alone_problem = Some(format!(
-                "during a restore etcd listens only at {}, but --etcd-endpoint is {url}: omit that flag, or give one \
-                 of those URLs",
+                "during a restore etcd listens only at {}, but --etcd-endpoint is {url}: omit that flag, or set it to \
+                 one of those URLs",
                 served.join(" and ")
             ));
         }
@@ -337,7 +337,7 @@ fn apply_overrides(overrides: &EtcdOverrides, facts: &HostFacts, found: &mut Etc
                 .filter_map(|(flag, path)| path.is_none().then_some(flag))
                 .collect();
             found.problems.push(format!(
-                "--etcd-ca, --etcd-cert and --etcd-key must be given together: {} not given",
+                "--etcd-ca, --etcd-cert and --etcd-key must be specified together: {} missing",
                 if missing.len() == 1 {
                     format!("{} is", missing[0])
                 } else {

@@ -28,7 +28,7 @@ pub fn on_host(program: &Path) -> Command {
 
 /// Becomes a program of the host; comes back only where that failed. For a process with one thread.
 pub fn exec_host_program(words: &[OsString]) -> std::io::Error {
-    let [program, arguments @ ..] = words else { return std::io::Error::other("no program") };
+    let [program, arguments @ ..] = words else { return std::io::Error::other("no command was specified") };
     let entered = File::open(NAMESPACE)
         .and_then(|namespace| Ok(move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Mount))?));
     match entered {
@@ -44,8 +44,8 @@ pub fn entry_obstacle(program: &Path) -> Option<String> {
     match std::fs::metadata(&path) {
         Ok(_) => None,
         Err(error) => Some(format!(
-            "{} cannot be started on this master from the agent's pod ({error}): set agent.restore.enabled in the \
-             chart's values, which also needs agent.hostTools.install",
+            "{} cannot be started on this node from the agent's pod ({error}): set agent.restore.enabled in the \
+             chart's values, which also requires agent.hostTools.install",
             program.display()
         )),
     }

@@ -28,14 +28,14 @@ pub fn find_expired_certificates(
         .iter()
         .map(|(path, not_after)| {
             let path = path.strip_prefix(&seen).map_or(path.clone(), |below| Path::new("/").join(below));
-            format!("{} ended at {not_after}", path.display())
+            format!("{} expired at {not_after}", path.display())
         })
         .collect();
     (!words.is_empty()).then(|| {
         format!(
-            "certificates of etcd have expired, and a restore does not fix that: {}. Renew them on every master \
-             (kubeadm: `kubeadm certs renew all`), restart the control-plane pods, and check whether etcd serves \
-             again",
+            "etcd certificates have expired, which a restore does not fix: {}. Renew them on every control-plane node \
+             (kubeadm: `kubeadm certs renew all`), restart the control-plane pods, and check whether etcd is \
+             available again",
             words.join(", ")
         )
     })

@@ -166,8 +166,9 @@ fn prefer_named_endpoint(root: &HostRoot, discovery: &mut EtcdDiscovery) {
     let Some(url) = urls.into_iter().find(is_named) else { return };
     let unnamed = discovery.endpoint.replace(url).unwrap_or_default();
     discovery.alone_problem.get_or_insert(format!(
-        "during a restore etcd listens only at {unnamed}, and etcd's certificate does not name that address: issue \
-         one that does (kubeadm: remove the certificate and its key, then run `kubeadm init phase certs etcd-server`)"
+        "during a restore etcd listens only at {unnamed}, but etcd's certificate is not valid for that address: issue \
+         a certificate that includes it (kubeadm: remove the certificate and its key, then run `kubeadm init phase \
+         certs etcd-server`)"
     ));
 }
 
@@ -284,7 +285,7 @@ fn read_small(path: &Path) -> io::Result<Option<String>> {
         return Ok(None);
     }
     if metadata.len() > LARGEST_MANIFEST {
-        return Err(io::Error::other(format!("{} bytes are too many for a manifest", metadata.len())));
+        return Err(io::Error::other(format!("it is too large for a manifest ({} bytes)", metadata.len())));
     }
     std::fs::read(path).and_then(decode_text).map(Some)
 }
@@ -313,8 +314,8 @@ fn choose_credentials(root: &HostRoot, candidates: &[CredentialFiles]) -> Result
         return Ok(None);
     }
     Err(format!(
-        "no client certificate for etcd: {} {} not exist on this master; on kubeadm `kubeadm init phase certs \
-         etcd-healthcheck-client` makes one; otherwise give --etcd-ca, --etcd-cert and --etcd-key",
+        "no client certificate for etcd: {} {} not exist on this node. On kubeadm, create one with `kubeadm init phase \
+         certs etcd-healthcheck-client`. Otherwise, specify --etcd-ca, --etcd-cert and --etcd-key",
         missing.join(" and "),
         if missing.len() == 1 { "does" } else { "do" },
     ))

@@ -34,7 +34,7 @@ fn hash_files(root: &HostRoot, paths: &[PathBuf], unreadable: &mut Vec<String>) 
         match std::fs::read(root.resolve(path)) {
             Ok(content) => hash.update(content),
             Err(error) => {
-                unreadable.push(format!("{} cannot be read for its fingerprint: {error}", path.display()));
+                unreadable.push(format!("{} cannot be read to compute its fingerprint: {error}", path.display()));
                 return None;
             }
         }

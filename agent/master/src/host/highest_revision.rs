@@ -17,7 +17,9 @@ const WRITE_EVERY: Duration = Duration::from_secs(60);
 pub enum RevisionError {
     #[error("{path} cannot be read: {source}")]
     Unreadable { path: PathBuf, source: io::Error },
-    #[error("{path} does not hold a revision; remove it, and the agent's next heartbeat writes it again")]
+    #[error(
+        "{path} does not contain a revision number: delete the file, and the agent re-creates it at its next heartbeat"
+    )]
     NotANumber { path: PathBuf },
     #[error(transparent)]
     Write(#[from] FileWriteError),

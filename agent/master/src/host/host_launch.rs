@@ -22,11 +22,9 @@ pub struct HostEtcdLaunch {
 pub fn host_launch_of(pod: &StaticPod, container: &PodContainer) -> Result<HostEtcdLaunch, String> {
     let told = parse_arguments(container, Some(PREFIX));
     if told.get("config-file").is_some() {
-        return Err(
-            "a restore briefly runs etcd outside its container, but etcd's configuration file holds paths inside the \
-             container: give etcd's settings as flags"
-                .to_owned(),
-        );
+        return Err("a restore briefly runs etcd outside its container, but etcd's configuration file contains paths \
+            inside the container: specify etcd's settings as flags"
+            .to_owned());
     }
     let mut unknown = Vec::new();
     let words: Vec<String> = container.words().map(|word| expand(word, &container.env, &mut unknown)).collect();
@@ -36,11 +34,11 @@ pub fn host_launch_of(pod: &StaticPod, container: &PodContainer) -> Result<HostE
         Some((first, _)) if first.starts_with('-') => words.as_slice(),
         Some((first, _)) => {
             return Err(format!(
-                "a restore briefly runs etcd outside its container, but here etcd is started by {first}, a program \
-                 that Lifeboat does not know"
+                "a restore briefly runs etcd outside its container, but here etcd is started by {first}, a command \
+                 that Lifeboat does not recognize"
             ));
         }
-        None => return Err("etcd's manifest does not say how etcd is started".to_owned()),
+        None => return Err("etcd's manifest does not specify how etcd is started".to_owned()),
     };
     let mut variables = Vec::new();
     for (name, value) in container.env.iter().filter(|(name, _)| name.starts_with(PREFIX)) {
@@ -63,8 +61,8 @@ pub fn host_launch_of(pod: &StaticPod, container: &PodContainer) -> Result<HostE
         arguments: arguments.collect::<Result<_, String>>()?,
         environment: variables.collect::<Result<_, String>>()?,
         loopback: loopback.ok_or(
-            "etcd does not listen on loopback (127.0.0.1), which a restore needs to keep clients away until the \
-             restored data is accepted: add it to --listen-client-urls",
+            "etcd does not listen on loopback (127.0.0.1), which a restore needs to block clients until the restored \
+             data is accepted: add it to --listen-client-urls",
         )?,
     })
 }

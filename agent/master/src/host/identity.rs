@@ -45,7 +45,10 @@ pub enum HostIdentityError {
     #[error("{path} cannot be read: {source}")]
     Unreadable { path: PathBuf, source: io::Error },
     /// The file holds something else. A new identity would make this host a stranger to its own archives.
-    #[error("{path} does not hold 32 hex digits; put this master's host id back, or remove the file to get a new one")]
+    #[error(
+        "{path} does not contain a valid host ID (32 hex digits): put this node's host ID back in the file, or delete \
+         the file to generate a new ID"
+    )]
     NotAnId { path: PathBuf },
     #[error(transparent)]
     Write(#[from] FileWriteError),

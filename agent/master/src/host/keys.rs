@@ -52,7 +52,7 @@ pub enum HostKeysError {
     NotAKey { path: PathBuf, source: SigningKeyError },
     #[error(transparent)]
     Write(#[from] FileWriteError),
-    #[error("this machine already has a key, which is not replaced: {path}", path = .0.display())]
+    #[error("this machine already has a key, which will not be overwritten: {path}", path = .0.display())]
     Exists(PathBuf),
     #[error("the system's random number generator failed: {0}")]
     Randomness(String),

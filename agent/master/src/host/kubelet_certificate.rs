@@ -79,9 +79,8 @@ fn ended_certificate(root: &HostRoot, line: &ServerArguments, now: Timestamp) ->
     };
     (not_after < now).then(|| {
         format!(
-            "the kubelet's client certificate in {} expired at {not_after}, so the kubelet cannot start: move \
-             {kubeconfig} away, create a new one with `kubeadm init phase kubeconfig kubelet`, and restart the \
-             kubelet",
+            "the kubelet's client certificate in {} expired at {not_after}, so the kubelet cannot start: rename \
+             {kubeconfig}, create a new one with `kubeadm init phase kubeconfig kubelet`, and restart the kubelet",
             place.display(),
             kubeconfig = kubeconfig.display(),
         )

@@ -18,17 +18,15 @@ pub fn kept_to_loopback(manifest: &str) -> Result<String, String> {
     let pod = StaticPod::of(&document).map_err(|error| error.to_string())?;
     let container = pod.container_running("etcd").ok_or("no container in etcd's manifest runs etcd")?;
     if pod.has_forwarded_ports {
-        return Err(
-            "etcd's pod has its own network, so a restore could not reach etcd while it keeps clients away: give the \
-             pod `hostNetwork: true`"
-                .to_owned(),
-        );
+        return Err("etcd's pod has its own network, so a restore cannot reach etcd while other clients are blocked: \
+            set `hostNetwork: true` in the pod"
+            .to_owned());
     }
     let clients = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"];
     if let Some(client) = clients.into_iter().find(|client| pod.container_running(client).is_some()) {
         return Err(format!(
-            "etcd and {client} are containers of one pod, and a restore starts etcd before everything else: give \
-             each its own manifest"
+            "etcd and {client} are containers of one pod, but a restore must start etcd first: move them into separate \
+             manifests"
         ));
     }
     let told = parse_arguments(container, Some("ETCD_"));
@@ -36,23 +34,23 @@ pub fn kept_to_loopback(manifest: &str) -> Result<String, String> {
         if container.is_shell() { Some("a shell") } else { told.get("config-file").map(|_| "a configuration file") };
     if let Some(hidden) = hidden {
         return Err(format!(
-            "etcd is started with {hidden}, so a restore cannot keep clients away until the restored data is \
-             accepted: give etcd's settings as arguments in its manifest"
+            "etcd is started with {hidden}, so a restore cannot block clients until the restored data is accepted: \
+             specify etcd's settings as arguments in its manifest"
         ));
     }
     for flag in LISTEN {
         if told.is_hidden(flag) {
             return Err(format!(
-                "--{flag} gets its value from elsewhere (valueFrom or envFrom), so a restore cannot keep clients \
-                 away until the restored data is accepted: write the value itself into etcd's manifest"
+                "--{flag} gets its value from valueFrom or envFrom, so a restore cannot block clients until the \
+                 restored data is accepted: set the value directly in etcd's manifest"
             ));
         }
         let urls = if flag == LISTEN[0] { told.listen_client_urls() } else { told.urls(flag) };
         let own = loopback_urls(&urls);
         if own.is_empty() && !urls.is_empty() {
             return Err(format!(
-                "etcd does not listen on loopback (127.0.0.1 or [::1]), which a restore needs to keep clients away \
-                 until the restored data is accepted: add it to --{flag}"
+                "etcd does not listen on loopback (127.0.0.1 or [::1]), which a restore needs to block clients until \
+                 the restored data is accepted: add it to --{flag}"
             ));
         }
         if own != urls {
@@ -60,9 +58,7 @@ pub fn kept_to_loopback(manifest: &str) -> Result<String, String> {
         }
     }
     let text = extend_probes(&document.to_text(), &[AT_START, AT_WORK], NOTES);
-    Ok(format!(
-        "{HEAD} for as long as it restores etcd on this master: the manifest as it was is put back by itself.\n{text}"
-    ))
+    Ok(format!("{HEAD} while it restores etcd on this node. The original manifest is put back automatically.\n{text}"))
 }
 
 pub fn is_kept_to_loopback(manifest: &[u8]) -> bool {
@@ -167,9 +163,9 @@ mod tests {
             (
                 "    command: [etcd]\n    env: [{name: ETCD_LISTEN_CLIENT_URLS, valueFrom: {fieldRef: {fieldPath: \
                  status.hostIP}}}]\n",
-                "write the value itself",
+                "set the value directly",
             ),
-            ("    command: [etcd]\n    envFrom: [{configMapRef: {name: etcd}}]\n", "write the value itself"),
+            ("    command: [etcd]\n    envFrom: [{configMapRef: {name: etcd}}]\n", "set the value directly"),
             (both, "one pod"),
         ] {
             let said = kept_to_loopback(&pod(container)).unwrap_err();

@@ -48,8 +48,9 @@ impl PodDocument {
         for (key, expected) in [("apiVersion", "v1"), ("kind", "Pod")] {
             let found = value.get(key).and_then(Value::as_str);
             if found != Some(expected) {
-                let found = found.map_or_else(|| "there is none".to_owned(), |found| format!("here it is {found}"));
-                return Err(InvalidPodError(format!("a static pod has `{key}: {expected}`, and {found}")));
+                let found =
+                    found.map_or_else(|| "the field is missing".to_owned(), |found| format!("this file has {found}"));
+                return Err(InvalidPodError(format!("a static pod requires `{key}: {expected}`, but {found}")));
             }
         }
         let document = Self(value);
@@ -67,8 +68,8 @@ impl PodDocument {
                 if let Value::Number(_) | Value::Bool(_) = value {
                     let text = plain(value);
                     return Err(InvalidPodError(format!(
-                        "an argument or variable is {text} without quotes, and the kubelet accepts only strings: \
-                         write \"{text}\""
+                        "an argument or variable is {text} without quotes, but the kubelet accepts only strings: write \
+                         \"{text}\""
                     )));
                 }
             }
@@ -130,7 +131,7 @@ impl PodDocument {
 fn read_json(text: &str) -> Result<Value, InvalidPodError> {
     serde_json::from_str(text).map(|LenientYaml(value)| value).map_err(|error| {
         InvalidPodError(format!(
-            "it begins with a brace, so the kubelet reads it as JSON, and it is not valid JSON: {error}"
+            "it begins with a brace, so the kubelet reads it as JSON, but it is not valid JSON: {error}"
         ))
     })
 }
@@ -370,8 +371,8 @@ mod tests {
     fn what_the_kubelet_would_not_take_says_why() {
         for (text, words) in [
             (String::new(), "apiVersion: v1"),
-            (pod("    command: [etcd]\n").replace("v1", "v2"), "here it is v2"),
-            (pod("    command: [etcd]\n").replace("Pod", "Deployment"), "here it is Deployment"),
+            (pod("    command: [etcd]\n").replace("v1", "v2"), "this file has v2"),
+            (pod("    command: [etcd]\n").replace("Pod", "Deployment"), "this file has Deployment"),
             (pod("    command:\n\t- etcd\n"), "a tab"),
             (pod("    command: [etcd]\n    env: [{name: ETCD_AUTO_COMPACTION_RETENTION, value: 1}]\n"), "write \"1\""),
             (pod("    args: [--client-cert-auth, true]\n"), "write \"true\""),

@@ -17,7 +17,7 @@ pub fn read_small(path: &Path, largest: u64) -> io::Result<Zeroizing<Vec<u8>>> {
     if !metadata.is_file() {
         return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is not a regular file"));
     }
-    let too_large = || io::Error::new(io::ErrorKind::FileTooLarge, format!("it has more than {largest} bytes"));
+    let too_large = || io::Error::new(io::ErrorKind::FileTooLarge, format!("it is larger than {largest} bytes"));
     // One that cannot grow: what a growing buffer leaves behind would not be wiped.
     let size = usize::try_from(metadata.len().min(largest)).map_err(|_| too_large())?;
     let mut content = Zeroizing::new(Vec::with_capacity(size.saturating_add(1)));

@@ -63,9 +63,9 @@ pub struct MappedPath {
 pub enum UnmappedPathError {
     #[error("{0} is inside the container: no volume is mounted at it or above it")]
     InContainer(PathBuf),
-    #[error("{path} lies in volume {volume:?}, which is not a hostPath")]
+    #[error("{path} is in volume {volume:?}, which is not a hostPath")]
     NotHostPath { path: PathBuf, volume: String },
-    #[error("{path} lies in volume {volume:?}, which the manifest mounts but does not define")]
+    #[error("{path} is in volume {volume:?}, which the manifest mounts but does not define")]
     NoSuchVolume { path: PathBuf, volume: String },
     #[error("{path} is in volume {volume:?}, at a subPathExpr that cannot be resolved from the manifest alone")]
     HiddenSubPath { path: PathBuf, volume: String },

@@ -93,7 +93,7 @@ pub fn find_restore_tool(tools_dir: &Path, minor: EtcdMinorVersion) -> Result<Pa
     let seen = if others.is_empty() { String::new() } else { format!(" ({})", others.join(", ")) };
     let least = if minor == EtcdMinorVersion::OLDEST { ", 3.5.10 or newer," } else { "" };
     Err(format!(
-        "no etcdutl of etcd {minor}{least} in {} or in the search path{seen}: install it there, or give its \
+        "no etcdutl for etcd {minor}{least} was found in {} or in PATH{seen}: install it there, or specify its \
          directory with --tools-dir",
         shipped.display()
     ))
@@ -107,7 +107,7 @@ pub fn find_server(tools_dir: &Path, minor: EtcdMinorVersion) -> Result<PathBuf,
     match version.as_deref().and_then(EtcdMinorVersion::of_version) {
         Some(found) if found == minor => Ok(path),
         Some(_) | None => Err(format!(
-            "{} is not etcd {minor}{}: run `lifeboat install` to put it there, or give its directory with --tools-dir",
+            "{} is not etcd {minor}{}: run `lifeboat install` to install it, or specify its directory with --tools-dir",
             path.display(),
             version.map(|version| format!(" but {version}")).unwrap_or_default()
         )),

@@ -54,7 +54,9 @@ pub fn expand(text: &str, variables: &ContainerEnvironment, unknown: &mut Vec<St
 }
 
 pub fn value_from_message(what: &str) -> String {
-    format!("{what} gets its value from elsewhere (valueFrom), not from the manifest: write the value itself there")
+    format!(
+        "{what} gets its value from valueFrom, which Lifeboat cannot resolve: set the value directly in the manifest"
+    )
 }
 
 #[cfg(test)]

@@ -261,7 +261,9 @@ impl<'c> FileCollector<'c> {
                     self.bytes += file.content.len() as u64 + FILE_OVERHEAD;
                     files.insert(path.to_owned(), file);
                 }
-                Ok(Some(_)) => missing.push(format!("{} (beyond {} MiB in all)", path.display(), LARGEST_TOTAL >> 20)),
+                Ok(Some(_)) => {
+                    missing.push(format!("{} (exceeds the total limit of {} MiB)", path.display(), LARGEST_TOTAL >> 20))
+                }
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {
                     missing.push(format!("{} ({error})", path.display()));
                 }

@@ -46,6 +46,9 @@ fn public_key(files: &HostFiles, path: &Path) -> Result<Vec<u8>, String> {
     let private = files.get(path).and_then(|file| PrivateKeyDer::from_pem_slice(&file.content).ok());
     let public = private.and_then(|key| Some(any_supported_type(&key).ok()?.public_key()?.to_vec()));
     public.ok_or_else(|| {
-        format!("{} is not a supported private key in PEM (RSA of 2048 to 4096 bits, P-256, P-384)", path.display())
+        format!(
+            "{} is not a supported PEM-encoded private key (RSA of 2048 to 4096 bits, P-256, P-384)",
+            path.display()
+        )
     })
 }

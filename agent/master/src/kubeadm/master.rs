@@ -27,7 +27,7 @@ const KUBECONFIGS: [&str; 5] = ["admin", "super-admin", "kubelet", "controller-m
 /// How people make a former master bare. A plain `kubeadm reset` asks whatever cluster answers at the endpoint for the
 /// master of this name, and removes that one from etcd: after a rebuild it may be a new master.
 pub const WIPE_MASTER: &str = "`kubeadm reset --skip-phases remove-etcd-member && rm -rf /var/lib/etcd/member` \
-    (without that flag, kubeadm may remove a working master of the same name from etcd)";
+    (without that flag, kubeadm may remove a working node with the same name from etcd)";
 
 #[derive(Clone, Debug)]
 pub struct KubeadmMaster {
@@ -53,7 +53,10 @@ impl KubeadmMaster {
     fn of_facts(facts: HostFacts) -> Result<Self, String> {
         let discovery = discover(&facts, &EtcdOverrides::default());
         if !matches!(discovery.platform, Platform::StaticPods | Platform::Unknown) {
-            return Err(format!("{} does not keep them where kubeadm does", discovery.platform.as_str()));
+            return Err(format!(
+                "{} does not store the control-plane files where kubeadm does",
+                discovery.platform.as_str()
+            ));
         }
         let servers = ManifestServers::read(&facts.manifests);
         let server = |program| servers.first(program).cloned().ok_or(format!("no static pod runs {program}"));

@@ -20,9 +20,9 @@ pub async fn disused_etcd_message(client: &MemberClient, found: &EtcdDiscovery) 
     let is_disused = serves && count_api_servers(client, &found.registry()).await.is_ok_and(|count| count == 0);
     is_disused.then(|| {
         format!(
-            "no API server writes to the etcd at {}: this master's API server uses {used}. Back up that etcd \
-             instead, on its own machines or with --etcd-endpoint; if the local etcd is a leftover, remove its \
-             manifest. To use the local etcd anyway, pass --etcd-endpoint {}",
+            "no API server writes to the etcd at {}: this node's API server uses {used}. Back up that etcd instead, on \
+             its own machines or with --etcd-endpoint. If the local etcd is no longer needed, remove its manifest. To \
+             use the local etcd anyway, pass --etcd-endpoint {}",
             client.url(),
             client.url()
         )

@@ -7,35 +7,34 @@ use crate::host::discovery::EtcdOverrides;
 use crate::host::discovery::kublr::SERVICES;
 use crate::host::files::{HostOptions, HostRoot};
 
-/// Where etcd is found, for layouts that are not understood by themselves.
+/// How to find etcd, for layouts that are not detected automatically.
 #[derive(Clone, Debug, clap::Args)]
 pub struct HostArguments {
-    /// Where this process sees the master's root file system.
+    /// Path at which the node's root file system is mounted.
     #[arg(long, env = "LIFEBOAT_HOST_ROOT", default_value = "/")]
     pub(super) host_root: PathBuf,
-    /// Directory of the static pod manifests on this master. Without it, the kubelet's own setting.
+    /// Directory of the static pod manifests on this node. Defaults to the kubelet's setting.
     #[arg(long, env = "LIFEBOAT_MANIFEST_DIR")]
     pub(super) manifest_dir: Option<PathBuf>,
-    /// Client URL of this master's own etcd member.
+    /// Client URL of this node's etcd member.
     #[arg(long, env = "LIFEBOAT_ETCD_ENDPOINT")]
     etcd_endpoint: Option<String>,
-    /// CA that signed etcd's server certificate; path on this master.
+    /// Path on this node of the CA certificate that signed etcd's server certificate.
     #[arg(long, env = "LIFEBOAT_ETCD_CA")]
     etcd_ca: Option<PathBuf>,
-    /// Client certificate for etcd; path on this master.
+    /// Path on this node of the client certificate for etcd.
     #[arg(long, env = "LIFEBOAT_ETCD_CERT")]
     etcd_cert: Option<PathBuf>,
-    /// Key of that client certificate; path on this master.
+    /// Path on this node of the client certificate's private key.
     #[arg(long, env = "LIFEBOAT_ETCD_KEY")]
     etcd_key: Option<PathBuf>,
-    /// etcd's data directory on this master.
+    /// etcd's data directory on this node.
     #[arg(long, env = "LIFEBOAT_DATA_DIR")]
     data_dir: Option<PathBuf>,
-    /// Names of a Kublr master's three services, if they are not the usual ones: Kublr, its kubelet, the container
-    /// runtime.
+    /// Service names of Kublr, its kubelet and the container runtime, if they differ from the defaults.
     #[arg(long, env = "LIFEBOAT_KUBLR_SERVICES", value_name = "KUBLR,KUBELET,DOCKER", value_parser = parse_services)]
     kublr_services: Option<String>,
-    /// Path of lifeboat on this master, for work that must outlive the agent's container.
+    /// Path of the lifeboat binary on this node, for work that must outlive the agent's container.
     #[arg(long, env = "LIFEBOAT_HOST_PROGRAM", default_value = "/opt/lifeboat/bin/lifeboat", hide = true)]
     host_program: PathBuf,
 }

@@ -27,7 +27,7 @@ impl ServiceHold {
 
     /// Whether units that have the condition are kept from starting.
     pub fn is_on(&self) -> Result<bool, DataVolumeError> {
-        self.file.try_exists().map_err(DataVolumeError::disk("looked for", &self.file))
+        self.file.try_exists().map_err(DataVolumeError::disk("checked", &self.file))
     }
 
     pub fn has_conditions(&self) -> Result<bool, DataVolumeError> {
@@ -60,7 +60,7 @@ impl ServiceHold {
     }
 
     pub fn turn_on(&self) -> Result<(), DataVolumeError> {
-        let text = b"Kublr's services are kept from starting here: see `lifeboat restore status`\n";
+        let text = b"Kublr's services are blocked from starting on this node: see `lifeboat restore list`\n";
         Ok(crashsafe::replace_file(&self.file, text, 0o600)?)
     }
 
@@ -72,7 +72,7 @@ impl ServiceHold {
     /// What a unit is told. A `%` would begin one of systemd's own words.
     fn drop_in(&self) -> String {
         format!(
-            "# By Lifeboat, while it restores etcd on this master: `lifeboat restore status` says how far it is.\n\
+            "# By Lifeboat, while it restores etcd on this node. Run `lifeboat restore list` to see the progress.\n\
              [Unit]\nConditionPathExists=!{}\n",
             self.file.display().to_string().replace('%', "%%")
         )

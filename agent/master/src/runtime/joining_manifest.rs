@@ -18,7 +18,7 @@ const NOTES: LineNotes<'_> = LineNotes { added: "", instead_of: " # instead of:"
 /// The manifest with exactly these members and `existing`. Where it is written as kubeadm does every other byte stays,
 /// else it is written anew.
 pub fn joining_manifest(text: &str, initial_cluster: &str) -> Result<String, String> {
-    let before = parse_static_pod(text).map_err(|error| format!("etcd's manifest is not readable: {error}"))?;
+    let before = parse_static_pod(text).map_err(|error| format!("etcd's manifest cannot be parsed: {error}"))?;
     let is_right = |after: &String| {
         parse_static_pod(after)
             .is_ok_and(|changed| means(&changed, initial_cluster) && others(&before) == others(&changed))
@@ -56,14 +56,14 @@ fn rewritten(text: &str, initial_cluster: &str) -> Result<String, String> {
     if means(&pod, initial_cluster) {
         return Ok(document.to_text());
     }
-    Err("etcd is started by a shell or with a configuration file, so its settings cannot be changed for joining: \
-         give its settings as arguments in its manifest"
+    Err("etcd is started by a shell or with a configuration file, so its settings cannot be changed to join the \
+        cluster: specify them as arguments in its manifest"
         .to_owned())
 }
 
 /// The manifest with the members that it has, and `existing`: with an empty data directory it begins no cluster.
 pub fn with_existing_cluster_state(text: &str) -> Result<String, String> {
-    let pod = parse_static_pod(text).map_err(|error| format!("etcd's manifest is not readable: {error}"))?;
+    let pod = parse_static_pod(text).map_err(|error| format!("etcd's manifest cannot be parsed: {error}"))?;
     let told = pod.container_running("etcd").map(|container| parse_arguments(container, Some("ETCD_")));
     joining_manifest(text, told.as_ref().and_then(|told| told.get("initial-cluster")).unwrap_or_default())
 }

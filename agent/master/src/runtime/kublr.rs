@@ -57,8 +57,9 @@ fn how_etcd_runs(running: &[HostProcess], own: Option<u32>) -> EtcdState {
 
 impl KublrRuntime {
     async fn program(&self) -> Result<PathBuf, HostControlError> {
-        let unknown =
-            || permanent_error("the version of this master's etcd is not known: its image tag does not show it");
+        let unknown = || {
+            permanent_error("cannot determine the etcd version on this node: the image tag does not contain a version")
+        };
         let (tools_dir, minor) = (self.tools_dir.clone(), self.server.ok_or_else(unknown)?);
         let found = tokio::task::spawn_blocking(move || find_server(&tools_dir, minor)).await;
         found.map_err(transient_error)?.map_err(permanent_error)
@@ -72,8 +73,8 @@ impl KublrRuntime {
             return Ok(());
         }
         Err(permanent_error(format!(
-            "something listens at {address} on this master, but no {API_SERVER} process was found that does. Lifeboat \
-             cannot restore this setup safely: see docs/how-to/kublr-by-hand.md"
+            "a process is listening at {address} on this node, but no {API_SERVER} process was found. Lifeboat cannot \
+             restore this setup safely: see docs/how-to/kublr-by-hand.md"
         )))
     }
 
@@ -159,7 +160,7 @@ impl ControlPlaneRuntime for KublrRuntime {
 
     /// Kublr writes its manifests anew at every start.
     fn set_members(&mut self, _initial_cluster: &str) -> EffectResult {
-        Err(permanent_error("on Kublr, etcd's own pod re-initialises its member: run `lifeboat etcd reinitialize`"))
+        Err(permanent_error("on Kublr, the etcd pod repairs its own member: run `lifeboat member repair`"))
     }
 
     async fn start_alone(&mut self, clients: EtcdClients) -> Result<bool, HostControlError> {
@@ -239,8 +240,8 @@ async fn check_name(peer_url: &str) -> EffectResult {
         return Ok(());
     }
     Err(permanent_error(format!(
-        "this master cannot resolve {address}, the address of an etcd member. A restore runs etcd outside its pod for \
-         a while: put the names and addresses of all members into /etc/hosts on every master"
+        "this node cannot resolve {address}, the address of an etcd member. A restore temporarily runs etcd outside \
+         its pod: add the names and addresses of all members to /etc/hosts on every control-plane node"
     )))
 }
 

@@ -158,7 +158,7 @@ impl ControlPlaneRuntime for StaticPodRuntime {
         if self.pods.programs().map_err(transient_error)?.iter().any(|program| program == API_SERVER)
             && !wait_ready(self.programs.api_server, STARTS_WITHIN).await
         {
-            tracing::info!("the API server does not answer yet; starting the other components anyway");
+            tracing::info!("the API server is not ready yet; starting the other components anyway");
         }
         self.pods.start_all().map_err(transient_error)?;
         wait_until(STARTS_WITHIN, || self.look().map(|state| state.is_all_there())).await.map(drop)

@@ -27,14 +27,14 @@ pub fn read_api_server(server: &ManifestServer, found: &mut EtcdDiscovery) -> Ap
             Ok(host) => found.api_server.encryption_config = Some(host),
             Err(words) => found
                 .remarks
-                .push(format!("the path of the encryption configuration on this master is not known: {words}")),
+                .push(format!("cannot determine the path of the encryption configuration on this node: {words}")),
         }
     }
     for path in server.arguments.all("service-account-key-file") {
         match server.host_path(path) {
             Ok(host) => found.api_server.service_account_keys.push(host),
             Err(words) => {
-                found.remarks.push(format!("the path of a service-account key on this master is not known: {words}"))
+                found.remarks.push(format!("cannot determine the path of a service account key on this node: {words}"))
             }
         }
     }

@@ -17,9 +17,10 @@ pub fn read_directories(
     found: &mut EtcdDiscovery,
 ) {
     match arguments.get("data-dir") {
-        None => found
-            .remarks
-            .push(format!("{} has no --data-dir, so etcd's data directory is not known: give --data-dir", server.file)),
+        None => found.remarks.push(format!(
+            "{} has no --data-dir, so etcd's data directory is unknown: specify --data-dir",
+            server.file
+        )),
         Some(path) => match server.pod.mounted(&server.container, Path::new(path)) {
             Ok(place) => {
                 found.data_dir = Some(place.host);
@@ -28,7 +29,7 @@ pub fn read_directories(
                 found.sources.insert("volume", format!("the hostPath in {}", server.file));
             }
             Err(words) => found.remarks.push(format!(
-                "the path of etcd's data directory on this master is not known: {words}; give --data-dir"
+                "cannot determine the path of etcd's data directory on this node: {words}; specify --data-dir"
             )),
         },
     }
@@ -44,10 +45,10 @@ pub fn read_directories(
                 found.wal_dir = Some(place.host);
             }
             Err(words) => {
-                found.remarks.push(format!("the path of etcd's WAL directory on this master is not known: {words}"));
+                found.remarks.push(format!("cannot determine the path of etcd's WAL directory on this node: {words}"));
                 found
                     .restore_problems
-                    .push(format!("the path of etcd's WAL directory on this master is not known: {words}"));
+                    .push(format!("cannot determine the path of etcd's WAL directory on this node: {words}"));
             }
         }
     }
@@ -63,8 +64,8 @@ fn volume_in_data(server: &ManifestServer, arguments: &ServerArguments) -> Optio
     let member = Path::new(arguments.get("data-dir")?).join("member");
     let mount = server.container.mounts.iter().find(|mount| mount.at.starts_with(&member))?;
     Some(format!(
-        "{} mounts a separate volume at {}, inside the data that a restore replaces: mount it elsewhere, and name a \
-         directory in it with --wal-dir",
+        "{} mounts a separate volume at {}, inside the data that a restore replaces: mount the volume elsewhere, and \
+         set --wal-dir to a directory in it",
         server.file,
         mount.at.display()
     ))
@@ -95,7 +96,7 @@ fn take_kublr_volume(facts: &HostFacts, found: &mut EtcdDiscovery) {
         Some(mounted) if facts.is_one_volume => found.volume = Some(mounted),
         Some(mounted) => {
             found.volume_conflict = Some(format!(
-                "{source} says that etcd's data volume is {}, its manifest mounts {}: pass --data-dir",
+                "etcd's data volume is {} according to {source}, but etcd's manifest mounts {}: specify --data-dir",
                 path.display(),
                 mounted.display()
             ));
@@ -109,7 +110,8 @@ fn take_kublr_volume(facts: &HostFacts, found: &mut EtcdDiscovery) {
 pub fn take_given_directory(data_dir: &Path, facts: &HostFacts, found: &mut EtcdDiscovery) {
     if let Some(told) = &facts.contradicted_data_dir {
         found.restore_problems.push(format!(
-            "--data-dir is {}, and etcd's manifest starts it from {}: omit --data-dir, or change the manifest first",
+            "--data-dir is {}, but etcd's manifest uses the data directory {}: omit --data-dir, or change the manifest \
+             first",
             data_dir.display(),
             told.display()
         ));

@@ -23,12 +23,12 @@ pub fn read_etcd(server: &ManifestServer, facts: &HostFacts, found: &mut EtcdDis
     found.version_hint = container.image.as_deref().and_then(version_in_image);
     if container.is_shell() {
         found.problems.push(format!(
-            "{file} starts etcd through a shell, so its arguments are not in the manifest: give --etcd-endpoint, \
-             --etcd-ca, --etcd-cert, --etcd-key and --data-dir"
+            "{file} starts etcd through a shell, so etcd's arguments cannot be read from the manifest: specify \
+             --etcd-endpoint, --etcd-ca, --etcd-cert, --etcd-key and --data-dir"
         ));
         found.remarks.push(format!(
-            "a restore needs etcd's name and peers, and no flag of lifeboat can supply them: write etcd's arguments \
-             into {file} as a list, such as `command: [etcd, --name=…]`, instead of one shell line"
+            "a restore needs etcd's name and peers, which cannot be set with lifeboat flags: write etcd's arguments in \
+             {file} as a list, such as `command: [etcd, --name=…]`, instead of a shell command"
         ));
         return;
     }
@@ -58,13 +58,13 @@ pub fn read_etcd(server: &ManifestServer, facts: &HostFacts, found: &mut EtcdDis
     if arguments.get("force-new-cluster").is_some_and(is_true) {
         found.forces_new_cluster = Some(format!(
             "{file} starts etcd with force-new-cluster, probably left over from a manual recovery: at its next start \
-             etcd leaves any other members and continues alone. Remove that setting first"
+             etcd removes all other members and continues as a single-member cluster. Remove that setting first"
         ));
     }
     if let Some(text) = arguments.get("quota-backend-bytes").filter(|text| parse_integer(text).is_none()) {
-        found
-            .remarks
-            .push(format!("--quota-backend-bytes={text} is not a number of bytes, and etcd does not start with it"));
+        found.remarks.push(format!(
+            "--quota-backend-bytes={text} is not a number of bytes, and etcd cannot start with this value"
+        ));
     }
     read_directories(server, arguments, facts, found);
     found.server_certificate = arguments.get("cert-file").and_then(|path| server.host_path(path).ok());
@@ -72,9 +72,9 @@ pub fn read_etcd(server: &ManifestServer, facts: &HostFacts, found: &mut EtcdDis
     if found.endpoint.is_none() {
         let urls = found.listen_client_urls.join(",");
         found.problems.push(if urls.is_empty() {
-            format!("{file} does not say where etcd listens for clients: give --etcd-endpoint")
+            format!("{file} does not specify where etcd listens for clients: use --etcd-endpoint")
         } else {
-            format!("--listen-client-urls={urls} in {file} holds no URL to connect to: give --etcd-endpoint")
+            format!("--listen-client-urls={urls} in {file} contains no usable URL: specify --etcd-endpoint")
         });
     }
 }
@@ -140,7 +140,7 @@ pub fn volumes_to_compare(facts: &HostFacts) -> Option<[PathBuf; 2]> {
 fn read_config(path: &str, facts: &HostFacts) -> Result<ServerArguments, String> {
     let hidden = |words: &str| {
         format!(
-            "etcd reads its configuration from {path}, and {words}: give --etcd-endpoint, --etcd-ca, --etcd-cert, \
+            "etcd reads its configuration from {path}, but {words}: specify --etcd-endpoint, --etcd-ca, --etcd-cert, \
              --etcd-key and --data-dir"
         )
     };

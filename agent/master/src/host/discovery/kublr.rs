@@ -35,13 +35,14 @@ impl KublrFiles {
                 Ok(Some(path)) if path.is_absolute() => return StoragePath::Known { path, source },
                 Ok(Some(path)) => {
                     return StoragePath::NotUnderstood(format!(
-                        "{source} says that etcd_storage.path is {path:?}, which is not an absolute path: pass \
-                         --data-dir"
+                        "etcd_storage.path from {source} is {path:?}, which is not an absolute path: specify --data-dir"
                     ));
                 }
                 Ok(None) => {}
                 Err(words) => {
-                    return StoragePath::NotUnderstood(format!("{source} cannot be parsed ({words}): pass --data-dir"));
+                    return StoragePath::NotUnderstood(format!(
+                        "{source} cannot be parsed ({words}): specify --data-dir"
+                    ));
                 }
             }
         }

@@ -15,13 +15,13 @@ const HOMES: [(&str, Platform); 4] = [
     ("/var/snap/microk8s", Platform::MicroK8s),
 ];
 
-pub const SERVICE_RESTORE: &str = "etcd runs as a service on this master, which Lifeboat backs up and does not \
-     restore. To restore by hand: fetch a backup (`lifeboat backup fetch`) and copy it to every master; stop every \
-     API server, then etcd everywhere; on each master create new data with `etcdutl snapshot restore FILE --data-dir \
-     NEW --name OWN-NAME --initial-advertise-peer-urls OWN-URL --initial-cluster NAME=URL,… --initial-cluster-token \
-     NEW-TOKEN --bump-revision 1000000000 --mark-compacted`, with the same list and token everywhere (without them \
-     each master starts a separate cluster); put it in place of the old data, and start etcd everywhere, then the \
-     API servers";
+pub const SERVICE_RESTORE: &str = "etcd runs as a service on this node. Lifeboat can back it up, but cannot restore \
+    it. To restore manually: (1) Download a backup with `lifeboat backup download` and copy it to every control-plane \
+    node. (2) On all nodes, stop every API server, then etcd. (3) On each node, run `etcdutl snapshot restore FILE \
+    --data-dir NEW --name OWN-NAME --initial-advertise-peer-urls OWN-URL --initial-cluster NAME=URL,… \
+    --initial-cluster-token NEW-TOKEN --bump-revision 1000000000 --mark-compacted`. Use the same member list and \
+    token on all nodes, or each node starts a separate cluster. (4) Replace the old data with the new data. (5) Start \
+    etcd on all nodes, then the API servers";
 
 pub fn platform_of(facts: &HostFacts, servers: &ManifestServers, remarks: &mut Vec<String>) -> Platform {
     let marker = facts.markers.iter().next().copied();
@@ -36,7 +36,7 @@ pub fn platform_of(facts: &HostFacts, servers: &ManifestServers, remarks: &mut V
     match (marker, plain) {
         (Some(marker), Some(server)) => {
             remarks.push(format!(
-                "{} exists, but the kubelet runs etcd from {}: assuming that it is left over from {}",
+                "{} exists, but the kubelet runs etcd from {}: assuming that this path is left over from {}",
                 marker.path(),
                 server.file,
                 marker.platform().as_str(),
@@ -72,29 +72,30 @@ fn platform_of_manifests(facts: &HostFacts, servers: &ManifestServers) -> Option
 
 pub fn no_etcd_message(facts: &HostFacts, servers: &ManifestServers, platform: Platform) -> String {
     let directory = facts.manifest_dir.display();
-    let way_out = "for backups give --etcd-endpoint, --etcd-ca, --etcd-cert and --etcd-key";
+    let way_out = "specify --etcd-endpoint, --etcd-ca, --etcd-cert and --etcd-key to create backups";
     if let Some(words) = refused_etcd(facts, servers) {
         return format!("no manifest in {directory} runs etcd, and {words}");
     }
     if let Some(servers) = external_etcd(servers) {
         return format!(
-            "the API server of this master uses an external etcd ({servers}) and no manifest in {directory} runs \
-             etcd: Lifeboat handles only the etcd of the machine that it runs on; run it on that etcd's machines, or \
+            "the API server on this node uses an external etcd ({servers}), and no manifest in {directory} runs etcd. \
+             Lifeboat manages only the etcd of the machine that it runs on. Run Lifeboat on the etcd machines, or \
              {way_out}"
         );
     }
     match platform {
         Platform::StaticPods | Platform::Unknown if facts.manifests.is_empty() => format!(
-            "no static pod manifest was found in {directory}: is this a master with its own etcd? Set --manifest-dir \
-             if the manifests are elsewhere, or {way_out}"
+            "no static pod manifest was found in {directory}. Check that this is a control-plane node that runs etcd. \
+             If the manifests are elsewhere, add --manifest-dir DIR. Otherwise, {way_out}"
         ),
         Platform::StaticPods | Platform::Unknown => format!(
-            "no manifest in {directory} runs etcd: is etcd external, or does it run as a service? Lifeboat handles \
-             only the etcd of the machine that it runs on; {way_out}"
+            "no manifest in {directory} runs etcd, and Lifeboat manages only the etcd of the machine that it runs on. \
+             If etcd is external or runs as a service, {way_out}"
         ),
         Platform::Kublr => {
             format!(
-                "this is a Kublr master, but no manifest in {directory} runs etcd; set --manifest-dir, or {way_out}"
+                "this is a Kublr control-plane node, but no manifest in {directory} runs etcd; set --manifest-dir, or \
+                 {way_out}"
             )
         }
         Platform::K3s => {
@@ -109,8 +110,8 @@ pub fn no_etcd_message(facts: &HostFacts, servers: &ManifestServers, platform: P
             format!("this is a Talos machine, whose etcd is not a static pod (see `talosctl etcd snapshot`); {way_out}")
         }
         Platform::OpenShift => format!(
-            "this is an OpenShift master, whose layout Lifeboat does not support (see `cluster-backup.sh` on this \
-             master); {way_out}"
+            "this is an OpenShift control-plane node, whose layout Lifeboat does not support (see `cluster-backup.sh` \
+             on this node); {way_out}"
         ),
         Platform::K0s => {
             format!("this is a k0s controller, whose etcd is not a static pod (see `k0s backup`); {way_out}")
@@ -120,7 +121,8 @@ pub fn no_etcd_message(facts: &HostFacts, servers: &ManifestServers, platform: P
         }
         Platform::Kops => {
             format!(
-                "this is a kOps master, where etcd-manager runs etcd (see `etcd-manager-ctl list-backups`); {way_out}"
+                "this is a kOps control-plane node, where etcd-manager runs etcd (see `etcd-manager-ctl \
+                 list-backups`); {way_out}"
             )
         }
     }
@@ -167,15 +169,15 @@ pub fn unsupported_restore_message(platform: Platform) -> Option<String> {
         Platform::K3s => ("a k3s server", "`k3s server --cluster-reset --cluster-reset-restore-path=…`"),
         Platform::Rke2 => ("an RKE2 server", "`rke2 server --cluster-reset --cluster-reset-restore-path=…`"),
         Platform::Talos => ("a Talos machine", "`talosctl bootstrap --recover-from=…`"),
-        Platform::OpenShift => ("an OpenShift master", "`cluster-restore.sh` on the recovery host"),
+        Platform::OpenShift => ("an OpenShift control-plane node", "`cluster-restore.sh` on the recovery host"),
         Platform::K0s => ("a k0s controller", "`k0s restore FILE`"),
         Platform::MicroK8s => ("MicroK8s", "`microk8s dbctl restore FILE`"),
-        Platform::Kops => ("a kOps master", "`etcd-manager-ctl --backup-store=… restore-backup NAME`"),
+        Platform::Kops => ("a kOps control-plane node", "`etcd-manager-ctl --backup-store=… restore-backup NAME`"),
         Platform::Unknown => {
             return Some(
-                "Lifeboat cannot tell how etcd is run on this master: see --manifest-dir and --data-dir".to_owned(),
+                "Lifeboat cannot detect how etcd runs on this node: check --manifest-dir and --data-dir".to_owned(),
             );
         }
     };
-    Some(format!("this is {name}, which Lifeboat does not restore: use its own tool, {way}"))
+    Some(format!("this is {name}, which Lifeboat cannot restore: use its own tool, {way}"))
 }

@@ -13,7 +13,7 @@ pub fn add_server_remarks(servers: &ManifestServers, facts: &HostFacts, found: &
     if etcds.len() > 1 {
         found.remarks.push(format!(
             "{} manifests in {directory} run etcd ({}); Lifeboat uses {}. The kubelet starts every file whose name \
-             does not begin with a dot: move copies elsewhere",
+             does not begin with a dot: move any copies out of that directory",
             etcds.len(),
             names(etcds, ", "),
             etcds[0].file,
@@ -29,8 +29,8 @@ fn names(servers: &[ManifestServer], between: &str) -> String {
 
 fn other_words(server: &ManifestServer) -> String {
     format!(
-        "{} runs another etcd, at {}: its data, such as events, is not covered by backups and restores, and it is \
-         left alone",
+        "{} runs another etcd, at {}: its data, such as events, is not covered by backups and restores, and Lifeboat \
+         does not change it",
         server.file,
         server.arguments.listen_client_urls().join(","),
     )
@@ -42,12 +42,13 @@ pub fn find_duplicate_programs(servers: &ManifestServers, facts: &HostFacts) -> 
         let found = servers.of(program);
         (found.len() > 1).then(|| {
             format!(
-                "{} in {} all start {program}, and the kubelet runs each: move copies out of that directory{}",
+                "{} in {} all start {program}, and the kubelet runs each of them: move any copies out of that \
+                 directory{}",
                 names(found, " and "),
                 facts.manifest_dir.display(),
                 if program == "etcd" {
-                    ". If one of them is meant as a separate etcd, its --data-dir, --listen-client-urls and \
-                     --listen-peer-urls must all differ from the other's"
+                    ". If one of them is meant to be a separate etcd, its --data-dir, --listen-client-urls and \
+                     --listen-peer-urls must all differ from those of the other etcd"
                 } else {
                     ""
                 }

@@ -250,9 +250,8 @@ fn half_an_override_of_the_certificates_names_the_missing_half() {
     let found = discover(&corpus("kubeadm/v1.35"), &overrides);
     assert_eq!(
         found.problems,
-        strings(&[
-            "--etcd-ca, --etcd-cert and --etcd-key must be given together: --etcd-ca and --etcd-key are not given"
-        ])
+        strings(&["--etcd-ca, --etcd-cert and --etcd-key must be specified together: --etcd-ca and --etcd-key are \
+            missing"])
     );
 }
 
@@ -297,7 +296,7 @@ fn a_worker_and_a_master_with_external_etcd_say_what_is_missing() {
     let mut external = corpus("kubeadm/v1.35");
     external.manifests.remove("etcd.yaml");
     let found = discover(&external, &EtcdOverrides::default());
-    assert!(found.problems[0].contains("is etcd external"), "{:?}", found.problems);
+    assert!(found.problems[0].contains("If etcd is external"), "{:?}", found.problems);
 }
 
 #[test]
@@ -654,17 +653,17 @@ fn what_a_restore_could_not_put_in_place_keeps_it_away_with_the_way_on() {
         (
             "    command: [etcd, --data-dir=/data]\n    volumeMounts: [{name: d, mountPath: /data}, {name: w, \
              mountPath: /data/member/wal}]\n",
-            "name a directory in it with --wal-dir",
+            "set --wal-dir to a directory in it",
         ),
         (
             "    command: [etcd, --data-dir=/data]\n    env: [{name: ETCD_LISTEN_CLIENT_URLS, valueFrom: {fieldRef: \
              {fieldPath: status.hostIP}}}]\n    volumeMounts: [{name: d, mountPath: /data}]\n",
-            "write the value itself",
+            "set the value directly",
         ),
         (
             "    command: [etcd, --data-dir=/data]\n    volumeMounts: [{name: d, mountPath: /data}]\n    envFrom: \
              [{secretRef: {name: e}}]\n",
-            "write the value itself",
+            "set the value directly",
         ),
     ] {
         let obstacle = restore_obstacle(&discover(&pod(&format!("{container}{volumes}")), &EtcdOverrides::default()));
@@ -691,7 +690,7 @@ fn an_etcd_that_runs_as_a_service_is_backed_up_and_its_own_restore_is_told() {
     {
         assert!(obstacle.contains(words), "{words}: {obstacle}");
     }
-    assert!(!obstacle.contains("give --data-dir"), "{obstacle}");
+    assert!(!obstacle.contains("specify --data-dir"), "{obstacle}");
     // Somebody else's, whose address begins alike.
     let elsewhere = with("https://10.0.0.111:2379");
     assert!(elsewhere.endpoint.is_none() && elsewhere.problems[0].contains("an external etcd"), "{elsewhere:?}");

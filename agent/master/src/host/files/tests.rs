@@ -143,7 +143,8 @@ fn a_restore_goes_where_etcd_starts_from_whatever_else_is_typed() {
     ] {
         let overrides = EtcdOverrides { data_dir: Some(given.into()), ..EtcdOverrides::default() };
         let found = read_host(&HostOptions { overrides, ..host.options() }).discovery;
-        let is_told = |words: &String| words.contains("starts it from /var/lib/etcd:") && words.contains(given);
+        let is_told =
+            |words: &String| words.contains("uses the data directory /var/lib/etcd:") && words.contains(given);
         assert_eq!(found.restore_problems.iter().any(is_told), is_refused, "{given}: {:?}", found.restore_problems);
     }
 }
