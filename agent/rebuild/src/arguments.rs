@@ -16,63 +16,64 @@ pub struct RebuildArguments {
     pub(crate) location: OptionalLocation,
     #[command(flatten)]
     pub(crate) identity: IdentityArguments,
-    /// Which backup of the location: its backupId, or the name of its EtcdBackup. [default: latest]
+    /// Backup to rebuild from: its ID, or the name of its EtcdBackup. [default: latest]
     #[arg(long, conflicts_with = "file")]
     pub(crate) backup: Option<String>,
-    /// Carry the plan out.
+    /// Perform the rebuild that the plan describes.
     #[arg(long)]
     pub(crate) approve: bool,
-    /// Add this machine as a master to the rebuilt one at this address.
+    /// Add this machine as a further control-plane node, by joining the already rebuilt node at this address.
     #[arg(long, value_name = "ADDRESS", value_parser = parse_address,
         conflicts_with_all = ["endpoint", "file", "old_masters_gone", "leave_location"])]
     pub(crate) join: Option<IpAddr>,
-    /// Name of this master's Node. [default: the host name]
+    /// Name of this machine's Node object. [default: the host name]
     #[arg(long, value_name = "NAME", value_parser = parse_dns_name)]
     pub(crate) node_name: Option<String>,
-    /// Address of this master. [default: the one from which it would reach the old masters]
+    /// IP address of this machine. [default: the address that it would use to reach the old control-plane nodes]
     #[arg(long)]
     pub(crate) address: Option<IpAddr>,
-    /// Where workers and people reach the API from now on. [default: where they did]
+    /// New API endpoint for worker nodes and users. [default: the old endpoint]
     #[arg(long, value_name = "HOST[:PORT]", value_parser = parse_endpoint)]
     pub(crate) endpoint: Option<String>,
-    /// An address that the old API server advertised and that must stay, because it is virtual. [default: detected]
+    /// Virtual IP address that the old API server advertised, and that must not be replaced. [default: detected]
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
     pub(crate) keep_address: Vec<IpAddr>,
-    /// An address of the old node, to be replaced by this machine's in the static pods. [default: detected]
+    /// Address of the old node to replace with this machine's address in the static pods. [default: detected]
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
     pub(crate) replace_address: Vec<IpAddr>,
-    /// A snapshot of etcd, instead of a location.
+    /// etcd snapshot file to rebuild from, instead of a backup in a location.
     #[arg(long, requires = "pki")]
     pub(crate) file: Option<PathBuf>,
-    /// A copy of an old master's /etc/kubernetes/pki, for the keys that the backup lacks.
+    /// Copy of /etc/kubernetes/pki from an old control-plane node. It provides the keys that are not in the backup.
     #[arg(long, value_name = "DIR")]
     pub(crate) pki: Option<PathBuf>,
-    /// The API servers' encryption configuration, instead of the backup's.
+    /// Encryption configuration for the API server, to use instead of the one in the backup.
     #[arg(long, value_name = "FILE")]
     pub(crate) encryption_provider_config: Option<PathBuf>,
     /// Rebuild even if the encryption configuration cannot read the backup's Secrets or other objects.
     #[arg(long)]
     pub(crate) allow_unreadable_data: bool,
-    /// For kubeadm: an InitConfiguration with this machine's nodeRegistration (CRI socket, flags of the kubelet). A
-    /// ClusterConfiguration or KubeletConfiguration in it is used instead of the backup's. A node-ip or provider-id in
-    /// it must be this machine's.
+    /// kubeadm configuration file with an InitConfiguration for this machine's nodeRegistration (CRI socket, kubelet
+    /// flags). If the file has a ClusterConfiguration or KubeletConfiguration, it is used instead of the one in the
+    /// backup. If the file sets node-ip or provider-id, the values must be those of this machine.
     #[arg(long, value_name = "FILE")]
     pub(crate) kubeadm_config: Option<PathBuf>,
-    /// Checks of kubeadm that may fail, as for `kubeadm init`.
+    /// kubeadm preflight checks whose errors are ignored, as in `kubeadm init`.
     #[arg(long, value_name = "CHECKS", value_delimiter = ',')]
     pub(crate) ignore_preflight_errors: Vec<String>,
-    /// Go on although something answers at the endpoint or at an old master's address. If that is the old control
-    /// plane, there will be two.
+    /// Continue even if a server responds at the API endpoint or at the address of an old control-plane node. If that
+    /// server is the old control plane, you will have two control planes.
     #[arg(long)]
     pub(crate) old_masters_gone: bool,
-    /// For a drill: take over no location, so that the real masters go on backing up. This machine must reach nothing
-    /// of the real cluster but its store.
+    /// Do not take over any location, so that the real cluster can still write backups. Use this for a drill, on a
+    /// machine that can reach the store but nothing else in the real cluster.
     #[arg(long)]
     pub(crate) leave_location: bool,
-    /// Directory of Lifeboat's state on this host, as agent.stateDir in the chart's values.
+    /// Directory for Lifeboat's state on this host. Use the same path as agent.stateDir in the chart's values.
     #[arg(long, value_name = "DIR", env = "LIFEBOAT_STATE_DIR", default_value = "/var/lib/lifeboat")]
     pub(crate) state_dir: PathBuf,
-    /// Directory of etcd's tools by minor version. Without them, those of etcd's image are used.
+    /// Directory with the etcd tools, in one subdirectory per minor version. If they are missing, the tools in the etcd
+    /// image are used.
     #[arg(long, value_name = "DIR", env = "LIFEBOAT_TOOLS_DIR", default_value = "/opt/lifeboat/tools")]
     pub(crate) tools_dir: PathBuf,
 }
@@ -145,8 +146,8 @@ impl RebuildArguments {
         match differences.into_iter().find(|(_, differs)| *differs) {
             None => Ok(()),
             Some((flag, _)) => Err(RebuildError::Refused(format!(
-                "{flag} differs from the plan above, which was begun on this machine. To go on, give the flags of \
-                 that plan. {}",
+                "{flag} does not match the plan above, which was already started on this machine. To continue that \
+                 rebuild, use the same flags as before. {}",
                 plan.how_to_start_over()
             ))),
         }

@@ -77,8 +77,9 @@ pub async fn allow_kubelet_access(client: &Client) {
     let created = tokio::time::timeout(BINDING_TIMEOUT, create_kubelet_binding(client)).await;
     if let Err(error) = created.map_or_else(|_| Err(RebuildError::failed("timed out")), |done| Ok(done?)) {
         print_remark(&printable(&format!(
-            "the ClusterRoleBinding {BINDING} could not be created: {error}. Without it, `kubectl logs` may be \
-             forbidden. Run: kubectl create clusterrolebinding {BINDING} --clusterrole {ROLE} --user {USER}"
+            "the ClusterRoleBinding {BINDING} could not be created: {error}. Without it, `kubectl logs` may fail with \
+             Forbidden. To create it, run: kubectl create clusterrolebinding {BINDING} --clusterrole {ROLE} --user \
+             {USER}"
         )));
     }
 }

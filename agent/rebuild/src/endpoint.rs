@@ -40,11 +40,18 @@ pub fn repointing_command(endpoint: &str) -> String {
 pub fn doubt_endpoint(endpoint: &str, own: SocketAddr, old_masters: &[IpAddr]) -> Option<String> {
     let endpoint: SocketAddr = endpoint.parse().ok()?;
     if endpoint == own {
-        Some("the endpoint is this machine: workers lose the API whenever it is down, however many masters join".into())
+        Some(
+            "the endpoint is this machine's own address. Workers lose access to the API whenever this machine is down, \
+             even if more control-plane nodes join"
+                .into(),
+        )
     } else if endpoint.ip() == own.ip() {
-        Some(format!("the endpoint has port {}, and this API server listens at {own}", endpoint.port()))
+        Some(format!("the endpoint uses port {}, but this API server listens at {own}", endpoint.port()))
     } else {
-        let words = format!("the endpoint is an old master's address. If no new one gets it, give --endpoint {own}");
+        let words = format!(
+            "the endpoint is the address of an old control-plane node. If no new node will have that address, add \
+             --endpoint {own}"
+        );
         old_masters.contains(&endpoint.ip()).then_some(words)
     }
 }

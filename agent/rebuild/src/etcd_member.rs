@@ -31,8 +31,8 @@ pub async fn fetch_joined(url: &str, pki: &Path) -> Result<(MemberClient, Member
     let etcd = connect(url, pki).await?;
     let status = fetch_member(&etcd).await.map_err(|error| {
         RebuildError::Refused(format!(
-            "no etcd of this cluster answers at {url} ({}). --join takes the address of a master that is rebuilt \
-             already. If there is none, leave --join out: this machine then becomes the first",
+            "no etcd member of this cluster responds at {url} ({}). --join needs the address of a control-plane node \
+             that is already rebuilt. If there is none yet, omit --join to make this machine the first node",
             error.words()
         ))
     })?;
@@ -46,7 +46,8 @@ pub async fn redirect_join(plan: &mut RebuildPlan, address: IpAddr, pki: &Path) 
     let url = url_at(std::slice::from_ref(etcd_url), address, 2379);
     if url != *etcd_url && fetch_joined(&url, pki).await?.1.cluster_id.0 != *cluster_id {
         return Err(RebuildError::Refused(format!(
-            "this machine began to join {etcd_url}, but {address} is a master of another rebuild. {start_over}"
+            "this machine already started to join {etcd_url}, but the node at {address} belongs to a different \
+             rebuild. {start_over}"
         )));
     }
     *etcd_url = url;
@@ -60,8 +61,8 @@ pub fn refuse_known_member(status: &MemberStatus, own: &MemberAddress) -> Result
     match started.find(|member| member.name == own.name || member.peer_urls == own.peer_urls) {
         None => Ok(()),
         Some(member) => Err(RebuildError::Refused(format!(
-            "etcd has a member {} at {} already. If that is another machine, give another --node-name. If it is gone, \
-             remove it first (docs/how-to/one-machine.md)",
+            "etcd already has a member {} at {}. If that member is another machine, choose a different --node-name. If \
+             its machine no longer exists, remove the member first (see docs/how-to/one-machine.md)",
             member.name,
             member.peer_urls.join(", ")
         ))),
@@ -74,7 +75,7 @@ pub async fn start_alone(master: &KubeadmMaster, url: &str, order: &FileOrder) -
         let etcd = connect(url, &master.pki).await?;
         let status = fetch_member(&etcd).await?;
         let serves = status.has_leader() && status.cluster_id == order.cluster_id();
-        serves.then_some(etcd).ok_or_else(|| RebuildError::failed("it does not serve the restored data"))
+        serves.then_some(etcd).ok_or_else(|| RebuildError::failed("etcd is not serving the restored data"))
     })
     .await?;
     clean_up_restored_etcd(&etcd, master.discovery.quota, &master.registry()).await?;
@@ -92,22 +93,25 @@ pub async fn join(master: &KubeadmMaster, url: &str) -> Result<(), RebuildError>
         }
         if let Some(other) = members.iter().find(|member| member.is_learner) {
             return Err(RebuildError::Failed(format!(
-                "{} is still joining. If that machine is gone, remove member {} (docs/how-to/one-machine.md)",
+                "the member at {} is still joining. If its machine no longer exists, remove member {} (see \
+                 docs/how-to/one-machine.md)",
                 other.peer_urls.join(", "),
                 other.id
             )));
         }
         let learner = MemberAddOptions::new().with_is_learner();
         etcd.bounded(etcd.inner().member_add(own.peer_urls.clone(), Some(learner))).await?;
-        Err(RebuildError::failed("it is not listed yet"))
+        Err(RebuildError::failed("the new member is not in the member list yet"))
     })
     .await?;
     let manifest = joining_manifest(&master.manifests[&master.etcd.file], &cluster);
     add_static_pod(&master.etcd.file, &manifest.map_err(RebuildError::Failed)?)?;
     wait_for("this machine's etcd to catch up", async || {
         match fetch_member(&etcd).await?.members.iter().find(|member| member.peer_urls == own.peer_urls) {
-            None => Err(RebuildError::failed("somebody removed its member")),
-            Some(member) if member.name.is_empty() => Err(RebuildError::failed("it has not reached the others")),
+            None => Err(RebuildError::failed("this machine's member was removed from the etcd cluster")),
+            Some(member) if member.name.is_empty() => {
+                Err(RebuildError::failed("the new member has not connected to the other members"))
+            }
             Some(member) if member.is_learner => {
                 Ok(etcd.bounded(etcd.inner().member_promote(member.id.0)).await.map(drop)?)
             }

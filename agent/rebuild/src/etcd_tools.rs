@@ -35,10 +35,10 @@ pub async fn fetch_restore_tool(
     }
     let image = image_with_tool(image);
     add_static_pod(MANIFEST, &pod(&image, mark))?;
-    let copied = wait_for("the kubelet to run it", async || copy_tools(mark, &scratch.join(minor.to_string()))).await;
+    let copied = wait_for("the pod to start", async || copy_tools(mark, &scratch.join(minor.to_string()))).await;
     crashsafe::remove_file(&manifest)?;
     crashsafe::sync_parent(&manifest)?;
-    let way_out = format!("Put etcdutl of etcd {minor}, from etcd's own release, into {}/{minor}", installed.display());
+    let way_out = format!("Copy etcdutl from an official etcd {minor} release to {}/{minor}", installed.display());
     // This is the first pod on the machine, so a kubelet that does not work shows here.
     copied.map_err(|error| {
         RebuildError::Failed(format!(
@@ -46,9 +46,8 @@ pub async fn fetch_restore_tool(
              is unavailable: {way_out}"
         ))
     })?;
-    find_restore_tool(scratch, minor).map_err(|_| {
-        RebuildError::Failed(format!("etcdutl cannot be taken from the image {image}: it has none. {way_out}"))
-    })
+    find_restore_tool(scratch, minor)
+        .map_err(|_| RebuildError::Failed(format!("the image {image} does not contain etcdutl. {way_out}")))
 }
 
 /// Up to 3.6.4 Kubernetes built the image itself, without etcdutl (cluster/images/etcd), and the etcdctl of 3.6
@@ -82,7 +81,7 @@ fn copy_tools(mark: &str, to: &Path) -> Result<(), RebuildError> {
         is_marked && process.metadata().is_ok_and(|process| process.uid() == 0)
     };
     let mut processes = std::fs::read_dir("/proc").map_err(RebuildError::failed)?.flatten().map(|entry| entry.path());
-    let process = processes.find(is_ours).ok_or_else(|| RebuildError::failed("its pod does not run"))?;
+    let process = processes.find(is_ours).ok_or_else(|| RebuildError::failed("the pod is not running"))?;
     let etcd = process.join("exe").read_link().map_err(RebuildError::failed)?;
     let image = HostRoot::new(process.join("root"));
     crashsafe::make_private_directory(to)?;

@@ -46,8 +46,9 @@ impl RebuildDirectory {
         let path = std::path::absolute(state_dir.join("rebuild")).map_err(RebuildError::unreadable(state_dir))?;
         crashsafe::make_private_directory(&path)?;
         let lock = File::open(&path).map_err(RebuildError::unreadable(&path))?;
-        lock.try_lock()
-            .map_err(|_| RebuildError::refused("another `lifeboat rebuild` runs on this machine: wait for it"))?;
+        lock.try_lock().map_err(|_| {
+            RebuildError::refused("another `lifeboat rebuild` is running on this machine: wait for it to finish")
+        })?;
         let directory = Self { path, _lock: lock };
         directory.tidy()?;
         crashsafe::make_private_directory(&directory.scratch(""))?;

@@ -52,7 +52,9 @@ pub async fn check_machine(
     let mut report = report_of(&output, plan, ignored);
     if !output.status.success() && report.blockers.is_empty() {
         // The real run decides: an old kubeadm may only lack the dry run.
-        report.warnings.push(format!("this machine could not be checked: {}", failure(&output)));
+        report
+            .warnings
+            .push(format!("kubeadm's preflight checks could not be run for this plan: {}", failure(&output)));
     }
     Ok(report)
 }
@@ -124,7 +126,7 @@ async fn run(command: &mut Command) -> Result<String, RebuildError> {
 
 async fn output_of(command: &mut Command) -> Result<Output, RebuildError> {
     let ended = tokio::time::timeout(PATIENCE, command.output()).await;
-    let ended = ended.map_err(|_| RebuildError::failed("kubeadm did not end within half an hour"))?;
+    let ended = ended.map_err(|_| RebuildError::failed("kubeadm did not finish within 30 minutes"))?;
     ended.map_err(|error| RebuildError::Failed(format!("kubeadm cannot be started: {error}")))
 }
 

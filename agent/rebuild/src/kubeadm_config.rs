@@ -26,16 +26,16 @@ impl KubeadmConfig {
         let documents = texts.flat_map(serde_norway::Deserializer::from_str).map(Value::deserialize);
         let documents: Vec<Value> = documents
             .collect::<Result<_, _>>()
-            .map_err(|error| format!("kubeadm's configuration is not YAML: {error}"))?;
+            .map_err(|error| format!("the kubeadm configuration is not valid YAML: {error}"))?;
         let find = |kind: &str| documents.iter().find(|document| document["kind"] == kind).cloned();
         let cluster = find("ClusterConfiguration").ok_or(
-            "the backup has no readable ConfigMap kubeadm-config. If ConfigMaps are encrypted at rest, give \
-             --encryption-provider-config; otherwise give the cluster's ClusterConfiguration with --kubeadm-config",
+            "the backup has no readable ConfigMap kubeadm-config. If ConfigMaps are encrypted at rest, add \
+             --encryption-provider-config. Otherwise, provide the cluster's ClusterConfiguration with --kubeadm-config",
         )?;
         if cluster["etcd"]["external"].is_object() {
-            return Err(
-                "the cluster's etcd does not run on its masters (etcd.external): restore it with its own tools".into(),
-            );
+            return Err("the cluster uses an external etcd (etcd.external), which does not run on the control-plane \
+                        nodes: restore it with etcd's own tools"
+                .into());
         }
         let or_empty =
             |kind, version: &Value| find(kind).unwrap_or_else(|| json!({"apiVersion": version, "kind": kind}));
@@ -79,15 +79,16 @@ impl KubeadmConfig {
             Some(_) | None => {
                 let cluster = running.unwrap_or(configured);
                 return Err(format!(
-                    "the cluster runs Kubernetes {cluster}, and this machine has kubeadm {kubeadm}: install kubeadm \
-                     and the kubelet {cluster}"
+                    "the cluster runs Kubernetes {cluster}, but this machine has kubeadm {kubeadm}: install version \
+                     {cluster} of kubeadm and the kubelet"
                 ));
             }
         }
         Ok(running.map(|running| {
             format!(
-                "kubeadm-config says Kubernetes {configured}, but the backup's API server is {running}, and stays so. \
-                 After the rebuild, finish the upgrade or correct kubernetesVersion in that ConfigMap"
+                "kubeadm-config specifies Kubernetes {configured}, but the API server in the backup is {running}, and \
+                 the rebuild keeps that version. After the rebuild, finish the upgrade or correct kubernetesVersion in \
+                 that ConfigMap"
             )
         }))
     }
@@ -163,7 +164,10 @@ impl KubeadmConfig {
         let Some(settings) = self.kubelet.as_object_mut() else { return Vec::new() };
         let dropped = ["tlsCertFile", "tlsPrivateKeyFile", "resolvConf"].into_iter().filter_map(|name| {
             settings.get(name)?.as_str().filter(|path| !path.is_empty() && !exists(Path::new(path)))?;
-            Some(format!("this machine lacks {}, so the kubelet gets the default for {name}", settings.remove(name)?))
+            Some(format!(
+                "{} does not exist on this machine, so the kubelet will use the default for {name}",
+                settings.remove(name)?
+            ))
         });
         dropped.collect()
     }
@@ -208,8 +212,8 @@ impl KubeadmConfig {
         };
         let refuse_if = |flag: &str, is_foreign: &dyn Fn(&str) -> bool| match self.kubelet_flag(flag) {
             Some(value) if !value.is_empty() && is_foreign(value) => Err(format!(
-                "the file of --kubeadm-config gives the kubelet {flag}={value}, which is not this machine's: correct \
-                 the file on this machine"
+                "the --kubeadm-config file sets {flag}={value} for the kubelet, but that value does not belong to this \
+                 machine: correct the file on this machine"
             )),
             Some(_) | None => Ok(()),
         };
@@ -328,7 +332,7 @@ mod tests {
     #[test]
     fn a_cluster_that_cannot_be_rebuilt_is_refused_with_the_cause() {
         let external = cluster("v1beta4", "etcd: {external: {}}");
-        for (text, words) in [("", "--kubeadm-config"), ("a: [", "not YAML"), (&external, "etcd.external")] {
+        for (text, words) in [("", "--kubeadm-config"), ("a: [", "not valid YAML"), (&external, "etcd.external")] {
             assert!(KubeadmConfig::parse([text]).err().unwrap().contains(words), "{text}");
         }
     }

@@ -27,7 +27,8 @@ pub fn edit_kubelets(edit: impl FnOnce(&str) -> Result<String, RebuildError>) ->
 
 fn with_field(kubeconfig: &str, pointer: &str, value: Value) -> Result<String, RebuildError> {
     let mut kubeconfig: Value = serde_norway::from_str(kubeconfig).map_err(RebuildError::failed)?;
-    *kubeconfig.pointer_mut(pointer).ok_or_else(|| RebuildError::Failed(format!("a kubeconfig lacks {pointer}")))? =
-        value;
+    *kubeconfig
+        .pointer_mut(pointer)
+        .ok_or_else(|| RebuildError::Failed(format!("a kubeconfig has no field {pointer}")))? = value;
     serde_norway::to_string(&kubeconfig).map_err(RebuildError::failed)
 }

@@ -58,7 +58,9 @@ pub async fn run_rebuild(
     let mut show = |text: &str| drop(out.write_all(text.as_bytes()).and_then(|()| out.flush()));
     let ran = cancel.run_until_cancelled(Box::pin(rebuild(arguments, &directory, &mut show, cancel))).await;
     let tidied = directory.tidy();
-    let node = ran.unwrap_or_else(|| Err(RebuildError::failed("interrupted. Run the same command again to go on")))?;
+    let node = ran.unwrap_or_else(|| {
+        Err(RebuildError::failed("the rebuild was interrupted. Run the same command again to continue"))
+    })?;
     tidied.map(|()| node)
 }
 
@@ -97,7 +99,7 @@ async fn rebuild(
         if !journal.plan.details.blockers.is_empty() {
             return Err(RebuildError::Refused(journal.plan.details.blockers.join("\n")));
         }
-        show("kubeadm checks this machine and pulls the images\n");
+        show("Running kubeadm's preflight checks and pulling the images\n");
         let warnings = kubeadm::run_preflight(&journal.plan, directory, &arguments.ignore_preflight_errors).await?;
         show(&screen::warnings_text(warnings.iter().filter(|warning| !journal.plan.warnings.contains(warning))));
     }
@@ -106,7 +108,7 @@ async fn rebuild(
         let run = RebuildRun::new(&journal.plan, arguments, directory, cancel)?;
         run.carry_out(step).await.map_err(|error| {
             RebuildError::Failed(format!(
-                "{error}\nMend that, then run the same command again: it goes on from this step."
+                "{error}\nFix the problem, then run the same command again. The rebuild continues from this step."
             ))
         })?;
         journal.done.push(step);

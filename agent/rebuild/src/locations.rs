@@ -33,7 +33,7 @@ pub async fn fetch_last_rebuild(
     let ClusterArchives { store, cluster, cancel, .. } = archives;
     let record = OwnershipChecker { store: store.as_ref(), cluster, me, patience: PATIENCE, cancel }.fetch().await;
     let record = record.inspect_err(|error| {
-        print_remark(&printable(&format!("cannot tell whether this cluster was rebuilt before: {error}")))
+        print_remark(&printable(&format!("cannot check whether this cluster was rebuilt before: {error}")))
     });
     Ok(record.ok().flatten().and_then(|record| record.taken_over?.rebuild))
 }
@@ -118,8 +118,8 @@ impl LocationTakeOver<'_> {
 fn remark_failure(location: &EtcdBackupLocation, outcome: Result<(), RebuildError>) {
     if let Err(error) = outcome {
         print_remark(&printable(&format!(
-            "location {} cannot be written from here: {error}. If `kubectl get etcdbl -A -o wide` later says that it \
-             belongs to other hosts, see docs/how-to/take-over.md",
+            "this machine cannot write to location {}: {error}. If `kubectl get etcdbl -A -o wide` later shows that \
+             the location belongs to other hosts, see docs/how-to/take-over.md",
             location.name_any()
         )));
     }

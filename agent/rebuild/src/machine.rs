@@ -39,8 +39,8 @@ pub fn refuse_old_data(etcd: &EtcdDirectories) -> Result<(), RebuildError> {
     let has_files = |path: &Path| path.read_dir().is_ok_and(|mut entries| entries.next().is_some());
     match [etcd.member(), etcd.wal()].into_iter().find(|path| has_files(path)) {
         Some(path) => Err(RebuildError::Refused(format!(
-            "this machine has data of etcd in {}, perhaps newer than any backup. Move that directory away, or remove \
-             it if you are sure that it is not needed",
+            "this machine has etcd data in {}, which may be newer than any backup. Move that directory elsewhere, or \
+             delete it if you are sure that you do not need it",
             path.display()
         ))),
         None => Ok(()),
@@ -49,8 +49,8 @@ pub fn refuse_old_data(etcd: &EtcdDirectories) -> Result<(), RebuildError> {
 
 fn not_bare(what: &str) -> RebuildError {
     RebuildError::Refused(format!(
-        "this machine {what}, and a rebuild is for bare machines. To restore masters that still exist, use \
-         `lifeboat restore start`. If this machine belongs to no working cluster and nothing on it is needed, wipe it \
+        "this machine {what}, but a rebuild needs a bare machine. To restore control-plane nodes that still exist, use \
+         `lifeboat restore plan`. If this machine is not part of a working cluster and you need nothing on it, wipe it \
          with {WIPE_MASTER}"
     ))
 }
@@ -59,7 +59,9 @@ fn not_bare(what: &str) -> RebuildError {
 pub fn find_identity(arguments: &RebuildArguments, masters: &[IpAddr]) -> Result<MachineIdentity, RebuildError> {
     let host_name = || parse_dns_name(&rustix::system::uname().nodename().to_string_lossy());
     let name = arguments.node_name.clone().map_or_else(host_name, Ok);
-    let name = name.map_err(|words| RebuildError::Refused(format!("the host name {words}: give --node-name")))?;
+    let name = name.map_err(|words| {
+        RebuildError::Refused(format!("the host name {words}: specify a node name with --node-name"))
+    })?;
     let address = match arguments.address {
         Some(given) => Some(given)
             .filter(is_own)
@@ -68,7 +70,9 @@ pub fn find_identity(arguments: &RebuildArguments, masters: &[IpAddr]) -> Result
             let found =
                 masters.iter().copied().find(is_own).or_else(|| masters.iter().copied().find_map(source_towards));
             found.ok_or(
-                "no route leads to the masters' addresses: give this machine's address with --address".to_owned(),
+                "this machine has no route to the addresses of the control-plane nodes: specify its own address with \
+                 --address"
+                    .to_owned(),
             )
         }
     };
@@ -97,8 +101,9 @@ pub fn etcd_directories(master: &KubeadmMaster) -> Result<EtcdDirectories, Rebui
     let found = master.discovery.clone();
     let (Some(volume), Some(data_dir), Some(name)) = (found.volume, found.data_dir, found.name) else {
         return Err(RebuildError::refused(
-            "etcd's manifest does not say where its data directory is. Unpack the keys and the snapshot \
-             (docs/reference/control-plane-files.md) and give --file and --pki: then kubeadm writes the manifests",
+            "the etcd manifest does not specify where the data directory is. Unpack the keys and the snapshot (see \
+             docs/reference/control-plane-files.md), then run the rebuild with --file and --pki, so that kubeadm \
+             generates new manifests",
         ));
     };
     Ok(EtcdDirectories {

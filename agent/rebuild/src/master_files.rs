@@ -42,9 +42,9 @@ impl SavedMaster {
     pub fn read(mut carried: HostFiles, arguments: &RebuildArguments) -> Result<Self, RebuildError> {
         if carried.is_empty() && arguments.pki.is_none() {
             return Err(RebuildError::refused(
-                "this backup holds etcd's data alone. It lacks ca.crt, ca.key, front-proxy-ca.crt, front-proxy-ca.key, \
-                 etcd/ca.crt, etcd/ca.key, sa.key and sa.pub: give a copy of an old master's /etc/kubernetes/pki with \
-                 --pki DIR",
+                "this backup contains only etcd's data. It lacks ca.crt, ca.key, front-proxy-ca.crt, \
+                 front-proxy-ca.key, etcd/ca.crt, etcd/ca.key, sa.key and sa.pub. Add --pki DIR, where DIR is a copy \
+                 of /etc/kubernetes/pki from an old control-plane node",
             ));
         }
         let text = |file: HostFile| String::from_utf8_lossy(&file.content).into_owned();
@@ -97,13 +97,14 @@ impl SavedMaster {
             return Ok(None);
         }
         if self.pods.is_some() {
-            let words = "ca.crt of this backup is not the CA that the cluster's pods trust: it was probably being \
-                         replaced. Workers and pods may be unable to connect. If so, choose another with --backup";
+            let words = "ca.crt in this backup is not the CA that the cluster's pods trust, probably because the CA \
+                         was being rotated. Workers and pods may be unable to connect. If that happens, choose a \
+                         different backup with --backup";
             return Ok(Some(words.to_owned()));
         }
         Err(RebuildError::refused(
-            "ca.crt of --pki is not the CA of the cluster in this backup, so no worker would be let in: give the \
-             directory of that cluster, from the time of the backup",
+            "ca.crt in the --pki directory is not the CA of the cluster in this backup, so no worker could connect. \
+             Use a copy of that cluster's PKI directory from the time of the backup",
         ))
     }
 
@@ -145,7 +146,8 @@ impl SavedMaster {
                 (Some(_), false) => chosen.kept.push(path),
                 (Some(_), true) => {
                     return Err(RebuildError::Refused(format!(
-                        "{} on this machine is not the cluster's, and keys are never overwritten: move it away",
+                        "{} on this machine differs from the cluster's file, and a rebuild never overwrites keys: move \
+                         the file elsewhere",
                         path.display()
                     )));
                 }
@@ -157,9 +159,9 @@ impl SavedMaster {
 
 fn lacking(names: &str) -> RebuildError {
     RebuildError::Refused(format!(
-        "the control plane needs files that are missing: {names}. Give keys with --pki DIR, a copy of \
-         /etc/kubernetes/pki, and the encryption configuration with --encryption-provider-config. Copy any other \
-         file to its path on this machine"
+        "the control plane needs files that are missing: {names}. To provide keys, add --pki DIR, where DIR is a copy \
+         of /etc/kubernetes/pki. To provide the encryption configuration, add --encryption-provider-config. Copy any \
+         other missing file to its path on this machine"
     ))
 }
 
@@ -207,6 +209,6 @@ mod tests {
         assert!(saved.check_cluster_ca("").is_err());
         let manifests = manifests.map(|(name, text)| (name.to_owned(), text.to_owned()));
         saved.pods = Some(KubeadmMaster::of_manifests(manifests.into()).unwrap());
-        assert!(saved.check_cluster_ca("").unwrap().unwrap().starts_with("ca.crt of this backup"));
+        assert!(saved.check_cluster_ca("").unwrap().unwrap().starts_with("ca.crt in this backup"));
     }
 }

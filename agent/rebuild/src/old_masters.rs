@@ -43,9 +43,10 @@ pub async fn refuse_living_masters(sockets: &[String]) -> Result<(), RebuildErro
         return Ok(());
     }
     Err(RebuildError::Refused(format!(
-        "a master of this cluster still answers at {}, and a rebuild would make a second cluster of the same name. If \
-         it was rebuilt already, add this machine to it with --join ADDRESS. If it is an old one, restore there \
-         (`lifeboat restore start`) or switch it off. If something else has that address now, give --old-masters-gone",
+        "a control-plane node of this cluster still responds at {}, so a rebuild would create a second cluster with \
+         the same name. If that node is already rebuilt, join it with --join ADDRESS. If it is an old node, restore \
+         the cluster there (`lifeboat restore plan`) or power it off. If an unrelated machine now has that address, \
+         add --old-nodes-gone",
         living.join(", ")
     )))
 }
@@ -78,6 +79,6 @@ mod tests {
         let sockets = [empty, etcd.url.replace("https://", "")];
         refuse_living_masters(&sockets[..1]).await.unwrap();
         let refusal = refuse_living_masters(&sockets).await.unwrap_err().to_string();
-        assert!(refusal.contains(&format!("answers at {},", sockets[1])), "{refusal}");
+        assert!(refusal.contains(&format!("responds at {},", sockets[1])), "{refusal}");
     }
 }

@@ -159,7 +159,7 @@ impl RebuildPlan {
         let member = match self.role {
             MasterRole::First(_) => "",
             MasterRole::Joining { .. } => {
-                "remove this machine from etcd if the other masters list it (docs/how-to/one-machine.md), then "
+                "remove this machine's etcd member if the other nodes list it (see docs/how-to/one-machine.md), then "
             }
         };
         format!("To start over, {member}run {WIPE_MASTER}")
@@ -178,16 +178,16 @@ impl RebuildStep {
         match self {
             Self::WriteFiles => "write the cluster's keys and settings",
             Self::IssueCertificates => "issue certificates and kubeconfigs for this machine",
-            Self::RemoveOldNodes => "remove the Node objects of replaced masters",
+            Self::RemoveOldNodes => "remove the Node objects of the replaced control-plane nodes",
             Self::StartKubelet => "start the kubelet",
             Self::RestoreData => "restore etcd's data",
-            Self::TakeLocation => "take the location over from the old masters",
-            Self::JoinOwners => "let this machine write to the location too",
+            Self::TakeLocation => "take over the backup location from the old nodes",
+            Self::JoinOwners => "allow this machine to write to the backup location",
             Self::StartEtcd => "start etcd",
             Self::StartControlPlane => "start the API server and the other static pods",
             Self::MoveEndpoint => "write the new endpoint into kubeadm-config, cluster-info and kube-proxy",
-            Self::RegisterNode => "register this machine as a master",
-            Self::TakeOtherLocations => "take over the other locations of the old masters, if any",
+            Self::RegisterNode => "register this machine as a control-plane node",
+            Self::TakeOtherLocations => "take over the other backup locations of the old nodes, if there are any",
         }
     }
 }

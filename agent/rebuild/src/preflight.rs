@@ -18,13 +18,13 @@ pub fn read_report(output: &str, kubelet_fails_on_swap: bool, ignored: &[String]
         let result = |level: &str| line.split_once(level)?.1.split_once("]: ");
         match (result("[ERROR "), result("[WARNING ")) {
             (Some((check, message)), _) => report.blockers.push(format!(
-                "kubeadm's check {check} failed: {}. Fix that, or add --ignore-preflight-errors {check}",
+                "kubeadm's preflight check {check} failed: {}. Fix the cause, or add --ignore-preflight-errors {check}",
                 message.trim_end_matches('.')
             )),
             (None, Some(("Swap", _))) if kubelet_fails_on_swap && !ignores_swap => report.blockers.push(
-                "swap is active on this machine, and the kubelet is configured not to start with it (failSwapOn). \
-                 Run `swapoff -a`, and remove the swap entry from /etc/fstab. If another file of the kubelet allows \
-                 swap, add --ignore-preflight-errors Swap"
+                "swap is active on this machine, and the kubelet is configured not to start with swap (failSwapOn). \
+                 Run `swapoff -a`, and remove the swap entry from /etc/fstab. If another kubelet configuration file \
+                 allows swap, add --ignore-preflight-errors Swap"
                     .to_owned(),
             ),
             (None, Some((check, _))) if HANDLED.iter().any(|handled| check.starts_with(handled)) => {}

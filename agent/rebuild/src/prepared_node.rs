@@ -160,14 +160,21 @@ impl RebuildSurvey<'_> {
         }
         warnings.extend(cluster.check_readable(&at_rest, self.arguments.allow_unreadable_data)?);
         warnings.extend(self.archive.iter().flat_map(|archive| archive.warnings.clone()));
-        warnings
-            .extend(kept.iter().map(|path| format!("this machine keeps its own {}, not the backup's", path.display())));
+        warnings.extend(kept.iter().map(|path| {
+            format!(
+                "{} already exists on this machine and differs from the backup. It is not overwritten",
+                path.display()
+            )
+        }));
         let exists = |path: &Path| path.exists() || new.keys().any(|file| file.starts_with(path));
         warnings.extend(kubeadm.drop_missing_kubelet_files(exists));
         warnings.extend(pods.discovery.not_covered.clone());
         if self.saved.pods.is_none() {
-            warnings
-                .push("the backup has no static pods, so kubeadm writes new ones, without your changes by hand".into());
+            warnings.push(
+                "the backup has no static pod manifests, so kubeadm generates new ones. Manual changes to the old \
+                 manifests are not restored"
+                    .into(),
+            );
         }
         warnings.extend(review::missing_mounts(&pods, exists));
         warnings.extend(review::files_with_lost_addresses(&pods, &new, &lost));
@@ -178,8 +185,8 @@ impl RebuildSurvey<'_> {
         ));
         for name in kube_vip_interfaces(&pods).iter().filter(|name| !machine::has_interface(name)) {
             warnings.push(format!(
-                "kube-vip is configured for the interface {name}, which this machine lacks. Correct vip_interface in \
-                 its manifest once the rebuild has written it"
+                "kube-vip is configured for the interface {name}, which does not exist on this machine. Correct \
+                 vip_interface in the kube-vip manifest after the rebuild has written it"
             ));
         }
         details.advice.extend(review::config_with_lost_addresses(original.cluster(), &lost));
@@ -218,10 +225,17 @@ impl RebuildSurvey<'_> {
         match config.kubelet_flag("config").or(here.get("config")).filter(|path| *path != kubelet::CONFIG) {
             None => {}
             Some(path) if Path::new(path).exists() => {
-                warnings.push(format!("this machine's kubelet keeps its own configuration {path}, not the backup's"));
+                warnings.push(format!(
+                    "the kubelet on this machine uses its existing configuration {path}, not the configuration in the \
+                     backup"
+                ));
             }
             Some(path) => {
-                let line = format!("written as a copy of {}, because this kubelet reads it", kubelet::CONFIG);
+                let line = format!(
+                    "created as a copy of {}, because the kubelet on this machine reads its configuration from this \
+                     path",
+                    kubelet::CONFIG
+                );
                 details.changes.extend(PlannedChange::new(path, vec![line]));
                 details.kubelet_config_copy = Some(path.into());
             }

@@ -37,11 +37,11 @@ pub fn missing_mounts(pods: &KubeadmMaster, exists: impl Fn(&Path) -> bool) -> V
             let path = path.display();
             match content {
                 MountContent::RequiredFile | MountContent::Settings => Some(format!(
-                    "{file} mounts {path}, which is neither in the backup nor on this machine. That pod may not start \
-                 until you put it there"
+                    "{file} mounts {path}, which is neither in the backup nor on this machine. The pod may not start \
+                     until you copy that path to this machine"
                 )),
                 MountContent::Data => {
-                    Some(format!("{file} keeps data in {path}, which is not backed up and starts empty"))
+                    Some(format!("{file} stores data in {path}, which is not backed up and will be empty"))
                 }
                 MountContent::NamedByFlags => None,
             }
@@ -55,7 +55,10 @@ pub fn files_with_lost_addresses(pods: &KubeadmMaster, files: &HostFiles, lost: 
     let texts = pods.manifests.iter().map(|(name, text)| (name.clone(), text.into())).chain(files);
     let warnings = texts.filter_map(|(name, text)| {
         let found = lost_in(&text, lost)?;
-        Some(format!("{name} still contains addresses of the old nodes ({found}). Update it unless new nodes get them"))
+        Some(format!(
+            "{name} still contains addresses of the old nodes ({found}). Update the file, unless new nodes will have \
+             these addresses"
+        ))
     });
     warnings.collect()
 }
@@ -89,8 +92,8 @@ pub fn dropped_kubelet_flags(old: &ServerArguments, is_set_here: impl Fn(&str) -
     let dropped: BTreeSet<String> = dropped.map(|(flag, value)| format!("--{flag}={value}")).collect();
     (!dropped.is_empty()).then(|| {
         format!(
-            "the old kubelet had flags that this one does not get: {}. If you need them, set them in \
-             /etc/default/kubelet, or in an InitConfiguration for --kubeadm-config",
+            "these flags of the old kubelet are not restored: {}. If you need them, set them in /etc/default/kubelet, \
+             or in an InitConfiguration that you pass with --kubeadm-config",
             Vec::from_iter(dropped).join(" ")
         )
     })

@@ -16,10 +16,10 @@ use crate::plan::{Advice, MasterRole, RebuildPlan, SourceBackup};
 
 const WIDTH: usize = 100;
 /// Pods tolerate an unreachable node for 300 s by default.
-const WORKERS_DEADLINE: &str = "within five minutes of the first master's start, or their pods may be evicted";
+const WORKERS_DEADLINE: &str = "within five minutes after the new control plane starts, or their pods may be evicted";
 /// What the first master's command says of that machine alone.
 const OWN_FLAGS: [&str; 5] = ["--backup", "--node-name", "--address", "--endpoint", "--file"];
-const OWN_SWITCHES: [&str; 3] = ["--approve", "--old-masters-gone", "--leave-location"];
+const OWN_SWITCHES: [&str; 5] = ["--yes", "--approve", "--old-nodes-gone", "--old-masters-gone", "--leave-location"];
 
 pub fn plan_text(RebuildJournal { plan, done }: &RebuildJournal, now: Timestamp) -> String {
     let mut screen = ScreenText::new(WIDTH);
@@ -31,22 +31,30 @@ pub fn plan_text(RebuildJournal { plan, done }: &RebuildJournal, now: Timestamp)
     }
     let machine = format!("{} at {}", plan.machine.name, plan.machine.address);
     match &plan.role {
-        MasterRole::Joining { etcd_url, .. } => row("This machine", &format!("{machine} joins the etcd at {etcd_url}")),
+        MasterRole::Joining { etcd_url, .. } => {
+            row("This machine", &format!("{machine} joins the etcd cluster at {etcd_url}"))
+        }
         MasterRole::First(first) => {
-            row("Snapshot", &format!("revision {}, verified. Later changes are lost", first.order.snapshot.revision));
-            row("Old masters", &first.old_nodes.join(", "));
-            row("This machine", &format!("{machine} becomes the first master"));
+            row(
+                "Snapshot",
+                &format!(
+                    "revision {}, verified. Changes made after this revision are lost",
+                    first.order.snapshot.revision
+                ),
+            );
+            row("Old nodes", &first.old_nodes.join(", "));
+            row("This machine", &format!("{machine} becomes the first control-plane node"));
             let before =
-                if plan.has_new_endpoint() { format!("was {}", first.old_endpoint) } else { "as before".into() };
+                if plan.has_new_endpoint() { format!("was {}", first.old_endpoint) } else { "unchanged".into() };
             row("Endpoint", &format!("{} ({before})", plan.endpoint));
             let workers = match plan.details.uses_local_proxy {
-                true => "use a local proxy on localhost. Update the proxy's list of API servers on each worker",
-                false => "must reach it",
+                true => "use a local proxy on localhost. Update the proxy's list of API servers on all workers",
+                false => "must reach the endpoint",
             };
             row("Workers", &format!("{workers} {WORKERS_DEADLINE}"));
             let locations = match first.leaves_locations {
-                true => "stay with the old masters",
-                false => "are taken over: the old masters can no longer back up. For a drill, add --leave-location",
+                true => "are not taken over: they still belong to the old nodes",
+                false => "are taken over: the old nodes can no longer write backups. For a drill, add --leave-location",
             };
             row("Locations", locations);
         }
@@ -54,7 +62,7 @@ pub fn plan_text(RebuildJournal { plan, done }: &RebuildJournal, now: Timestamp)
     for address in &plan.details.virtual_addresses {
         row(
             "Virtual IP",
-            &format!("{address} stays. If it was the old node's own address, add --replace-address {address}"),
+            &format!("{address} is kept. If it was the old node's own address, add --replace-address {address}"),
         );
     }
     if done.is_empty() {
@@ -72,8 +80,8 @@ pub fn plan_text(RebuildJournal { plan, done }: &RebuildJournal, now: Timestamp)
     } else {
         screen.gap();
         screen.paragraph(
-            "This rebuild was begun earlier. The files of --file, --pki, --encryption-provider-config and \
-             --kubeadm-config are not read again.",
+            "This rebuild was started earlier. The files that you passed with --file, --pki, \
+             --encryption-provider-config and --kubeadm-config are not read again.",
         );
     }
     screen.gap();
@@ -91,11 +99,11 @@ pub fn plan_text(RebuildJournal { plan, done }: &RebuildJournal, now: Timestamp)
 fn not_restored(plan: &RebuildPlan) -> String {
     let kubelet = match plan.details.knows_kubelet_flags {
         true => "",
-        false => "; the kubelet's flags, which this backup does not record (--config among them)",
+        false => "; the kubelet's flags (including --config), which are not recorded in this backup",
     };
     format!(
-        "the settings of the operating system and the container runtime{kubelet}; kubeadm patches that are not listed \
-         under Files. Give your patches to the next `kubeadm upgrade` again, or it undoes them"
+        "operating system and container runtime settings{kubelet}; kubeadm patches that are not listed under Files. \
+         Pass your patches to the next `kubeadm upgrade` again, or the upgrade reverts them"
     )
 }
 
@@ -125,13 +133,14 @@ fn findings_text(plan: &RebuildPlan) -> String {
 
 /// `typed` is this command's line. The backup is named, so that no newer one takes its place unseen.
 pub fn approval_text(plan: &RebuildPlan, typed: &[OsString]) -> String {
-    let next = if plan.details.blockers.is_empty() { "To do it" } else { "Fix the blockers, then run" };
-    format!("Nothing was changed. {next}:\n\n  {} --approve\n", command_line(plan, typed, &["--backup"], &[]))
+    let next =
+        if plan.details.blockers.is_empty() { "To start the rebuild, run" } else { "Fix the blockers, then run" };
+    format!("Nothing was changed. {next}:\n\n  {} --yes\n", command_line(plan, typed, &["--backup"], &[]))
 }
 
 pub fn outcome_text(plan: &RebuildPlan, typed: &[OsString]) -> String {
     let RebuildPlan { machine, endpoint, .. } = plan;
-    let done = format!("\n{} is a master, and its API server answers.", machine.name);
+    let done = format!("\n{} is now a control-plane node, and its API server is responding.", machine.name);
     if plan.first().is_none() {
         return done + "\n";
     }
@@ -140,8 +149,8 @@ pub fn outcome_text(plan: &RebuildPlan, typed: &[OsString]) -> String {
         .join(" ");
     let proxy = match plan.details.uses_local_proxy {
         true => format!(
-            "\n   First put {} into the local proxy's list of API servers, in place of the old nodes, and reload\n   \
-             the proxy. Add further nodes to the list as they join. Then run:",
+            "\n   First, in the local proxy's list of API servers, replace the old nodes with {}.\n   \
+             Then reload the proxy. Add further control-plane nodes to the list as they join.",
             machine.address
         ),
         false => String::new(),
@@ -149,32 +158,34 @@ pub fn outcome_text(plan: &RebuildPlan, typed: &[OsString]) -> String {
     let (on_workers, for_people) = match plan.has_new_endpoint() {
         true => (
             format!("{} && ", repointing_command(endpoint)),
-            " Put it into people's kubeconfigs, and wherever else the old one is named.",
+            "\n   Update users' kubeconfig files, and everything else that contains the old endpoint.",
         ),
         false => (String::new(), ""),
     };
     let own_config = match typed.iter().any(|word| word.to_string_lossy().starts_with("--kubeadm-config")) {
-        true => "\n   Adapt the file of --kubeadm-config to each machine: node-ip, provider-id, hostname-override.",
+        true => "\n   First adapt the --kubeadm-config file to each machine: node-ip, provider-id, hostname-override.",
         false => "",
     };
     let route = match address_in(endpoint) {
         Some(address) if address == machine.address => format!("The endpoint is {endpoint}"),
-        _ if is_local(endpoint) => format!("The endpoint {endpoint} is the local proxy of each node"),
+        _ if is_local(endpoint) => format!("The endpoint {endpoint} is the local proxy on each node"),
         Some(address) if plan.details.virtual_addresses.contains(&address) => {
-            format!("Check that the virtual address of the endpoint {endpoint} leads to this machine")
+            format!("Check that the virtual IP of the endpoint {endpoint} points to this machine")
         }
-        Some(_) | None => format!("Make the endpoint {endpoint} lead to {}", machine.address),
+        Some(_) | None => format!("Point the endpoint {endpoint} to {}", machine.address),
     };
     format!(
-        "{done} Next:\n\n\
+        "{done} Next steps:\n\n\
          1. {route}.{for_people}\n   \
-         Then `kubectl --kubeconfig /etc/kubernetes/admin.conf get nodes` shows the cluster.\n\
-         2. On each worker, {WORKERS_DEADLINE}:{proxy}\n\n  {on_workers}systemctl restart kubelet\n\n\
-         3. On each further master (three survive the loss of one), with the same program and files:{own_config}\n\n  \
-         {join} --join {address} --approve\n\n\
-         4. Check that backups are made again: `kubectl get etcdbs,etcdb -A`.\n\
-         5. Delete the private key and the location file from the new masters. Keep the old masters switched off.\n\n\
-         Persistent volumes are not restored: they are as they were when the masters were lost.\n",
+         To check access, run `kubectl --kubeconfig /etc/kubernetes/admin.conf get nodes`.\n\
+         2. Reconnect the workers {WORKERS_DEADLINE}.{proxy}\n   \
+         On each worker, run:\n\n  {on_workers}systemctl restart kubelet\n\n\
+         3. Add further control-plane nodes. A cluster with three can tolerate the loss of one.{own_config}\n   \
+         On each further machine, with the same binary and files, run:\n\n  \
+         {join} --join {address} --yes\n\n\
+         4. Check that backups have resumed: `kubectl get etcdbs,etcdb -A`.\n\
+         5. Delete the private key and the location file from the new nodes. Keep the old nodes powered off.\n\n\
+         Persistent volumes are not restored: they keep the data that they had when the control plane was lost.\n",
         address = machine.address,
     )
 }

@@ -63,16 +63,17 @@ impl SourceArchive {
             SignatureState::Valid(_) => {}
             SignatureState::Invalid => return Err(RebuildError::archive(ArchiveError::Altered(manifest.backup_id))),
             SignatureState::Unknown(_) | SignatureState::Unsigned if location.names_trusted_keys() => {
-                return Err(RebuildError::Refused(format!("{signed}. Or choose another one with --backup")));
+                return Err(RebuildError::Refused(format!("{signed}. To choose a different backup, use --backup")));
             }
             SignatureState::Unknown(_) | SignatureState::Unsigned => warnings.push(format!(
-                "{signed}. Anybody who can write to the location could have made it, and its static pods will run here \
-                 as root"
+                "{signed}. Anyone with write access to the location could have created this backup, and its static \
+                 pods will run as root on this machine"
             )),
         }
         warnings.extend(archives.alarms_in(&manifest).await.map_err(RebuildError::archive)?);
         let shortfall = manifest.control_plane.as_ref().and_then(|files| files.facts.shortfall.as_ref());
-        warnings.extend(shortfall.map(|shortfall| format!("noted when the backup was taken: {}", shortfall.message)));
+        warnings
+            .extend(shortfall.map(|shortfall| format!("reported when the backup was taken: {}", shortfall.message)));
         Ok(Self { archives, manifest, warnings, identities })
     }
 
@@ -91,12 +92,12 @@ impl SourceArchive {
             self.identities.as_ref().filter(|identities| identities.open(recipients)).ok_or_else(|| {
                 let recipients = shorten_recipients(recipients).join(" or ");
                 RebuildError::Refused(format!(
-                    "the backup is encrypted: give --identity with the private key of {recipients}"
+                    "the backup is encrypted: add --identity with the private key for {recipients}"
                 ))
             })?;
         unseal_files(sealed, identities).map_err(|error| {
             RebuildError::Failed(format!(
-                "the master's files in the backup are damaged ({error}): choose another with --backup"
+                "the control-plane files in the backup are damaged ({error}): choose a different backup with --backup"
             ))
         })
     }

@@ -26,7 +26,8 @@ pub fn move_manifests(
     let addresses = [&replaced[..], kept].concat();
     if let Some(address) = addresses.iter().find(|address| address.is_ipv4() != machine.address.is_ipv4()) {
         return Err(format!(
-            "the old master had {address}: give an --address of the same family, not {}",
+            "the old control-plane node had the address {address}, but {} is in a different IP family: use --address \
+             with an address of the same family",
             machine.address
         ));
     }

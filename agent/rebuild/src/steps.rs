@@ -171,7 +171,7 @@ impl<'r> RebuildRun<'r> {
     async fn move_endpoint(&self) -> Result<(), RebuildError> {
         let client = self.connect().await?;
         kubeadm::upload_config(&self.plan.kubeadm, self.directory).await?;
-        wait_for("the API to take the new endpoint", async || {
+        wait_for("the API server to accept the new endpoint", async || {
             cluster_api::publish_endpoint(&client, &self.plan.endpoint).await
         })
         .await
@@ -187,7 +187,7 @@ impl<'r> RebuildRun<'r> {
         // The certificate that kubeadm put into the kubeconfig ends in a year; this one the kubelet renews.
         let flags = kubelet::kubelet_arguments(&Default::default());
         let own = Path::new(flags.get("cert-dir").unwrap_or("/var/lib/kubelet/pki")).join("kubelet-client-current.pem");
-        wait_for("the kubelet's own certificate", async || own.metadata().map_err(RebuildError::unreadable(&own)))
+        wait_for("the kubelet's client certificate", async || own.metadata().map_err(RebuildError::unreadable(&own)))
             .await?;
         kubeconfig::edit_kubelets(|text| kubeconfig::with_client_file(text, &own))?;
         systemctl(&["restart", "kubelet"]).await.map_err(RebuildError::failed)
@@ -205,8 +205,8 @@ impl<'r> RebuildRun<'r> {
         match fetch_last_rebuild(&archives, &self.arguments.state_dir).await?.filter(is_rival) {
             None => Ok(()),
             Some(RebuildRecord { api_server, .. }) => Err(RebuildError::Failed(format!(
-                "meanwhile this cluster was rebuilt at {api_server}. If that master is gone, give \
-                 --old-masters-gone. Otherwise start over, and join it with --join. {}",
+                "in the meantime, this cluster was rebuilt on another machine, at {api_server}. If that node no longer \
+                 exists, add --old-nodes-gone. Otherwise, start over and join that node with --join. {}",
                 self.plan.how_to_start_over()
             ))),
         }
@@ -234,7 +234,7 @@ impl<'r> RebuildRun<'r> {
     }
 
     fn location(&self) -> Result<&'r ArchiveLocationArguments, RebuildError> {
-        self.arguments.location.0.as_ref().ok_or_else(|| RebuildError::failed("give --location"))
+        self.arguments.location.0.as_ref().ok_or_else(|| RebuildError::failed("this step needs --location"))
     }
 
     fn host_id(&self) -> Result<HostId, RebuildError> {
@@ -242,7 +242,7 @@ impl<'r> RebuildRun<'r> {
     }
 
     fn first(&self) -> Result<&'r FirstMaster, RebuildError> {
-        self.plan.first().ok_or_else(|| RebuildError::failed("this step is for the first master"))
+        self.plan.first().ok_or_else(|| RebuildError::failed("this step applies only to the first control-plane node"))
     }
 
     /// Of the member that has the data.

@@ -45,7 +45,7 @@ impl StoredCluster {
     /// Blocking.
     pub fn read_snapshot(path: &Path, nodes: &[&str], keys: AtRestKeys) -> Result<Self, RebuildError> {
         let database = StoredDatabase::open(path, None).map_err(RebuildError::failed)?;
-        let database = database.ok_or_else(|| RebuildError::refused("the snapshot holds no objects of Kubernetes"))?;
+        let database = database.ok_or_else(|| RebuildError::refused("the snapshot contains no Kubernetes objects"))?;
         let (wanted, mut values) = (wanted_keys(nodes), BTreeMap::new());
         let read = database.visit(|name, value| {
             if wanted.contains(name) || LISTED.iter().any(|prefix| name.starts_with(prefix)) {
@@ -140,8 +140,9 @@ impl StoredCluster {
                 None => continue,
             };
             if group.is_current && group.is_unreadable() && !allows_unreadable {
-                let advice = "Give the old masters' file with --encryption-provider-config. To continue without these \
-                              objects, add --allow-unreadable-data";
+                let advice = "Provide the encryption configuration of the old control-plane nodes with \
+                              --encryption-provider-config. To continue without these objects, add \
+                              --allow-unreadable-data";
                 return Err(RebuildError::Refused(format!("{warning}. {advice}")));
             }
             if !warnings.contains(&warning) {

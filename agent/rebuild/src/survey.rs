@@ -78,7 +78,7 @@ impl RebuildSurvey<'_> {
                 (archive.fetch_snapshot(&path).await?, archive.fetch_history(&self.arguments.state_dir).await?)
             }
             (None, Some(file)) => (copy_snapshot(file, &path, cancel)?, LaterHistory::default()),
-            (None, None) => return Err(RebuildError::refused("say where the backup is: --location or --file")),
+            (None, None) => return Err(RebuildError::refused("specify the backup with --location or --file")),
         };
         let members = &snapshot.database.members;
         let mut names: Vec<&str> =
@@ -151,7 +151,8 @@ impl RebuildSurvey<'_> {
         etcd_member::refuse_known_member(&status, &machine::etcd_directories(&master.pods)?.own)?;
         refuse_living_node(&cluster, &master.machine.name)?;
         // A worker that has not reached the new masters yet runs, however old its lease is.
-        let if_gone = ". If it is this very machine, or one that is gone, first remove it with `kubectl delete node`";
+        let if_gone =
+            ". If that worker is this machine, or no longer exists, first remove it with `kubectl delete node`";
         refuse_worker_name(&cluster, &master.machine.name, if_gone)?;
         let role = MasterRole::Joining { first_url: etcd_url.clone(), etcd_url, cluster_id: status.cluster_id.0 };
         self.complete(master, &cluster, role)
@@ -162,7 +163,9 @@ impl RebuildSurvey<'_> {
 fn cluster_changes(plan: &RebuildPlan, cluster: &StoredCluster) -> Vec<PlannedChange> {
     let running = plan.first().into_iter().flat_map(|first| &first.running_backups);
     let removed = running.filter_map(|key| key.rsplit('/').next());
-    let removed = removed.map(|name| format!("{name} is removed: it was still running. Its archive stays"));
+    let removed = removed.map(|name| {
+        format!("{name} is removed, because it was still running. Its files in the location are not deleted")
+    });
     let stored = cluster.config_map_entry(KUBEADM_CONFIG, "ClusterConfiguration").filter(|_| plan.has_new_endpoint());
     let stored: Option<serde_json::Value> = stored.and_then(|text| serde_norway::from_str(&text).ok());
     let uploaded = stored.map(|stored| field_changes(&stored, plan.kubeadm.cluster())).unwrap_or_default();
@@ -188,8 +191,8 @@ fn order_alone(snapshot: &ProvenSnapshot, member: MemberAddress, highest_revisio
 fn doubt_loss(newest_backup: Timestamp, now: Timestamp) -> Option<String> {
     (now.duration_since(newest_backup) < SUSPICIOUSLY_YOUNG).then(|| {
         format!(
-            "the newest backup was taken only {} ago, so the old masters may still be running. If this is a drill, add \
-             --leave-location, or their backups will stop",
+            "the newest backup was taken only {} ago, so the old control-plane nodes may still be running. If this is \
+             a drill, add --leave-location. Otherwise the old nodes can no longer write backups",
             age(newest_backup, now)
         )
     })
@@ -201,7 +204,7 @@ fn refuse_worker_name(cluster: &StoredCluster, name: &str, more: &str) -> Result
         return Ok(());
     }
     Err(RebuildError::Refused(format!(
-        "{name} is the name of a worker of this cluster: give another --node-name{more}"
+        "{name} is the name of a worker node in this cluster: choose a different --node-name{more}"
     )))
 }
 
@@ -211,8 +214,8 @@ fn refuse_living_node(cluster: &StoredCluster, name: &str) -> Result<(), Rebuild
         return Ok(());
     }
     Err(RebuildError::Refused(format!(
-        "a running machine is the Node {name} already: give another --node-name, or switch that one off and \
-         wait a minute"
+        "a running machine is already registered as the Node {name}: choose a different --node-name, or power that \
+         machine off and wait one minute"
     )))
 }
 

@@ -16,12 +16,13 @@ const PAUSE: Duration = Duration::from_millis(500);
 pub async fn wait_for<T>(what: &str, attempt: impl AsyncFn() -> Result<T, RebuildError>) -> Result<T, RebuildError> {
     let deadline = Instant::now() + PATIENCE;
     loop {
-        match timeout(ONE_TRY, attempt()).await.unwrap_or_else(|_| Err(RebuildError::failed("no answer"))) {
+        match timeout(ONE_TRY, attempt()).await.unwrap_or_else(|_| Err(RebuildError::failed("no response"))) {
             Ok(found) => return Ok(found),
             Err(_) if Instant::now() < deadline => sleep(PAUSE).await,
             Err(error) => {
                 return Err(RebuildError::Failed(format!(
-                    "waited {} minutes for {what}: {error}. See `journalctl -u kubelet` and the logs in /var/log/pods",
+                    "timed out after {} minutes waiting for {what}: {error}. Check `journalctl -u kubelet` and the \
+                     logs in /var/log/pods",
                     PATIENCE.as_secs() / 60
                 )));
             }

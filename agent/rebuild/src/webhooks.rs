@@ -49,9 +49,9 @@ pub fn blocking_webhooks(cluster: &StoredCluster, node: &Labels, api_server: Soc
                 continue;
             }
             let text = format!(
-                "the webhook {} has failurePolicy: Fail and covers {}. It cannot be reached until this node has a pod \
-                 network, so the node may never become Ready. Once the API server runs, let requests pass with this \
-                 command in a second terminal, and set the policy back to Fail when the node is Ready:",
+                "the webhook {} has failurePolicy: Fail and applies to {}. It is unreachable until this node has a pod \
+                 network, so the node may never become Ready. When the API server is up, run the following command in \
+                 a second terminal to set the policy to Ignore. Set it back to Fail when the node is Ready:",
                 webhook.name,
                 blocked.join(", ")
             );
@@ -195,6 +195,6 @@ mod tests {
     fn a_namespace_selector_does_not_exempt_nodes() {
         let rules = json!([{"operations": ["*"], "apiGroups": ["*"], "resources": ["*"]}]);
         let advice = reported(&json!({"rules": rules, "namespaceSelector": {"matchLabels": {"team": "shop"}}}));
-        assert!(advice[0].text.contains("covers Nodes, the kubelet's certificate request."), "{}", advice[0].text);
+        assert!(advice[0].text.contains("applies to Nodes, the kubelet's certificate request."), "{}", advice[0].text);
     }
 }

@@ -36,7 +36,7 @@ pub(crate) struct BucketList {
 
 impl LeafReader for BucketList {
     fn revisions(&mut self, _: &RevisionLeaf) -> Result<(), SnapshotError> {
-        Err(SnapshotError::Entry { bucket: "(root)".into(), what: "it holds revisions".into() })
+        Err(SnapshotError::Entry { bucket: "(root)".into(), what: "it contains revisions instead of buckets".into() })
     }
 
     fn entry(&mut self, entry: LeafEntry<'_>) -> Result<(), SnapshotError> {
@@ -47,7 +47,7 @@ impl LeafReader for BucketList {
         if entry.flags != BUCKET_FLAG {
             return Err(damaged("the root lists it as a bucket, but it is not one"));
         }
-        let number = |at| crate::page::u64_at(entry.value, at).ok_or_else(|| damaged("its header is cut off"));
+        let number = |at| crate::page::u64_at(entry.value, at).ok_or_else(|| damaged("its header is truncated"));
         let (root, sequence) = (number(0)?, number(8)?);
         let inline = entry.value.get(16..).unwrap_or_default();
         if root != 0 && !inline.is_empty() {
@@ -120,7 +120,7 @@ impl LeafReader for BucketReader<'_> {
 
     fn entry(&mut self, entry: LeafEntry<'_>) -> Result<(), SnapshotError> {
         if entry.flags != 0 {
-            return Err(self.damaged("a bucket lies within it"));
+            return Err(self.damaged("it contains a nested bucket"));
         }
         self.facts.total_keys += 1;
         if self.name == "key" {
@@ -144,7 +144,7 @@ impl LeafReader for BucketReader<'_> {
             }
             "members_removed" => {
                 let id = std::str::from_utf8(entry.key).ok().and_then(|key| u64::from_str_radix(key, 16).ok());
-                let id = id.ok_or_else(|| self.damaged("a removed member has no id"))?;
+                let id = id.ok_or_else(|| self.damaged("a removed member has no ID"))?;
                 self.facts.removed_members.push(id);
             }
             _ => {}
@@ -155,7 +155,7 @@ impl LeafReader for BucketReader<'_> {
 
 impl BucketReader<'_> {
     fn revision(&mut self, entry: LeafEntry<'_>) -> Result<(), SnapshotError> {
-        let revision = Revision::parse(entry.key).ok_or_else(|| self.damaged("a key is no revision"))?;
+        let revision = Revision::parse(entry.key).ok_or_else(|| self.damaged("a key is not a valid revision"))?;
         self.order(revision, revision)?;
         self.facts.revisions += 1;
         self.facts.content_hash = self.facts.content_hash.plus(ContentHash::of_entry(entry.key, entry.value));
@@ -168,7 +168,7 @@ impl BucketReader<'_> {
 
     fn meta(&mut self, key: &[u8], value: &[u8]) -> Result<(), &'static str> {
         let number = || value.try_into().map(u64::from_be_bytes).map_err(|_| "a number is not 8 bytes long");
-        let revision = || main_revision(value).ok_or("a compact revision is cut off");
+        let revision = || main_revision(value).ok_or("a compact revision is truncated");
         match key {
             b"consistent_index" => self.facts.consistent_index = number()?,
             b"term" => self.facts.term = number()?,

@@ -100,9 +100,9 @@ impl CandidatePages {
         // A count of the free list may be the sign that the count is elsewhere.
         let table = if header.kind == PageKind::Freelist { HEADER } else { table_end(header.count) };
         let node = if beyond {
-            PageNode::Broken { what: "it reaches beyond the end of the database" }
+            PageNode::Broken { what: "it extends beyond the end of the database" }
         } else if table as u64 > length {
-            PageNode::Broken { what: "its elements do not fit" }
+            PageNode::Broken { what: "its elements do not fit in the page" }
         } else if pages == 1 {
             self.read(header, bytes)
         } else {
@@ -170,7 +170,7 @@ impl CandidatePages {
 
     fn read(&mut self, header: PageHeader, bytes: &[u8]) -> PageNode {
         let read = match header.kind {
-            PageKind::Meta => PageNode::Broken { what: "a meta page within the tree" },
+            PageKind::Meta => PageNode::Broken { what: "it is a meta page inside the B-tree" },
             PageKind::Freelist => keep(header, bytes),
             PageKind::Branch => read_branch(header, bytes),
             PageKind::Leaf => read_leaf(header, bytes, self.index.as_mut()),
@@ -192,7 +192,7 @@ fn keep(header: PageHeader, bytes: &[u8]) -> PageNode {
     PageNode::Raw { kind: header.kind, count: header.count, bytes: bytes.into() }
 }
 
-const DAMAGED_ELEMENT: PageNode = PageNode::Broken { what: "an element is not where bbolt puts it" };
+const DAMAGED_ELEMENT: PageNode = PageNode::Broken { what: "an element is at an invalid offset" };
 
 fn read_branch(header: PageHeader, bytes: &[u8]) -> PageNode {
     let mut children = Vec::with_capacity(usize::from(header.count));
@@ -200,7 +200,7 @@ fn read_branch(header: PageHeader, bytes: &[u8]) -> PageNode {
     for entry in branch_entries(bytes, header.count) {
         let Some((key, page)) = entry else { return DAMAGED_ELEMENT };
         let Ok(page) = u32::try_from(page) else {
-            return PageNode::Broken { what: "it refers to an impossible page number" };
+            return PageNode::Broken { what: "it refers to an invalid page number" };
         };
         keys.push(key);
         children.push(page);

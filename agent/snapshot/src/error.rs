@@ -11,21 +11,23 @@ pub enum SnapshotError {
     },
     /// The length is that of a copied database file.
     #[error(
-        "the file has {size} bytes and lacks the SHA-256 that ends a snapshot, like a copy of member/snap/db: \
-         `lifeboat etcd restore --file FILE --skip-hash-check` verifies and restores such a copy"
+        "the file has {size} bytes and no SHA-256 checksum at its end, so it may be a copy of member/snap/db rather \
+         than a snapshot: to verify and restore such a copy, run `lifeboat etcd restore --file FILE --skip-hash-check`"
     )]
     NoTrailer {
         /// Bytes seen.
         size: u64,
     },
     /// The length is neither that of a snapshot nor of a database.
-    #[error("{size} bytes is not a possible size for an etcd snapshot (a multiple of 512, plus 32): it was cut off")]
+    #[error(
+        "{size} bytes is not a valid size for an etcd snapshot (a multiple of 512, plus 32): the file is truncated"
+    )]
     CutOff {
         /// Bytes seen.
         size: u64,
     },
     /// The SHA-256 at the end is not that of the bytes before.
-    #[error("the SHA-256 at the end does not match the {size} bytes: the snapshot is damaged")]
+    #[error("the SHA-256 checksum at the end does not match the content ({size} bytes): the snapshot is damaged")]
     ChecksumMismatch {
         /// Bytes seen.
         size: u64,
@@ -34,7 +36,7 @@ pub enum SnapshotError {
     #[error("not an etcd snapshot: no valid bbolt meta page")]
     NoMeta,
     /// The database has pages that the file has not.
-    #[error("the database says it has {wanted} pages, the file has {found}: it was cut off")]
+    #[error("the database should have {wanted} pages, but the file has only {found}: the file is truncated")]
     PagesMissing {
         /// High-water mark of the meta page.
         wanted: u64,
@@ -56,7 +58,7 @@ pub enum SnapshotError {
         page: u64,
     },
     /// The tree is deeper than any that bbolt makes.
-    #[error("page {page} lies deeper than {limit} levels: the tree is damaged")]
+    #[error("page {page} is more than {limit} levels deep: the B-tree is damaged")]
     TooDeep {
         /// Its number.
         page: u64,
@@ -64,7 +66,7 @@ pub enum SnapshotError {
         limit: usize,
     },
     /// A bucket that every etcd has is not there.
-    #[error("it is a bbolt database of another program, without etcd's bucket {name:?}")]
+    #[error("the file is a bbolt database, but not an etcd database: it has no bucket {name:?}")]
     BucketMissing {
         /// Its name.
         name: &'static str,
@@ -78,6 +80,6 @@ pub enum SnapshotError {
         what: String,
     },
     /// The bytes could not be read.
-    #[error("reading the snapshot: {0}")]
+    #[error("the snapshot cannot be read: {0}")]
     Read(String),
 }

@@ -40,7 +40,7 @@ pub enum HashKvError {
         compact_revision: i64,
     },
     /// The pair makes no sense: a server refuses a revision below its compaction.
-    #[error("revision {revision} lies below compact revision {compact_revision}")]
+    #[error("revision {revision} is older than the compact revision {compact_revision}")]
     BelowCompaction {
         /// The revision asked for.
         revision: i64,
@@ -71,6 +71,6 @@ pub enum HashKvError {
         reason: &'static str,
     },
     /// The index could not be kept or read.
-    #[error("index of HashKV: {0}")]
+    #[error("the HashKV index cannot be used: {0}")]
     Scratch(String),
 }

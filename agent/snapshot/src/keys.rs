@@ -67,7 +67,7 @@ pub enum KeysError {
     #[error("the snapshot cannot be read: {0}")]
     Read(#[from] io::Error),
     /// It is not what was proven.
-    #[error("the snapshot is not sound at page {0}: verify it first")]
+    #[error("the snapshot is damaged at page {0}: verify it first")]
     Damaged(u64),
 }
 

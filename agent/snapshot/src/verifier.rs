@@ -44,7 +44,7 @@ impl Default for VerifyOptions {
 /// Bytes that surely hold both metas of the largest page size.
 const HEAD: usize = 2 * 65_536;
 /// Why a sound snapshot may stay unverified.
-const TOO_LARGE: &str = "a B-tree node is larger than the memory allowed";
+const TOO_LARGE: &str = "a B-tree node exceeds the memory limit";
 
 /// Checks a snapshot as it passes.
 pub struct Verifier {
@@ -118,7 +118,7 @@ impl Verifier {
         let (size, file_sha256) = trailer.finish().map_err(|error| missing.unwrap_or(error))?;
         let unverified = |reason| (ContentCheck::Unverified { reason }, Err(HashKvError::Unverified { reason }));
         let (content, hash_kv) = match options.level {
-            CheckDepth::Checksum => unverified("only the checksum was asked for"),
+            CheckDepth::Checksum => unverified("only a checksum verification was requested"),
             CheckDepth::Content => match pages.finish() {
                 Ok((database, hash_kv)) => (ContentCheck::Verified(Box::new(database)), hash_kv),
                 Err(WalkError::TooLarge) => unverified(TOO_LARGE),
@@ -262,7 +262,7 @@ impl DatabaseBody {
         let hash_kv = match index.map(EntryIndex::finish) {
             Some(Ok(scratch)) => Ok(HashKv::new(scratch, runs, floor, newest)),
             Some(Err(error)) => Err(HashKvError::Scratch(error)),
-            None => Err(HashKvError::Unverified { reason: "HashKV was not asked for" }),
+            None => Err(HashKvError::Unverified { reason: "HashKV was not requested" }),
         };
         Ok((database, hash_kv))
     }

@@ -63,12 +63,12 @@ impl<'r> TreeWalk<'r> {
     pub fn claim(&mut self, page: u64, pages: u64) -> Result<(), SnapshotError> {
         let end = page.checked_add(pages).filter(|end| *end <= self.high_water);
         let Some(end) = end else {
-            return Err(SnapshotError::Page { page, what: "it reaches beyond the end of the database" });
+            return Err(SnapshotError::Page { page, what: "it extends beyond the end of the database" });
         };
         for page in page..end {
             let (word, bit) = ((page / 64) as usize, 1 << (page % 64));
             let Some(word) = self.used.get_mut(word) else {
-                return Err(SnapshotError::Page { page, what: "it lies beyond the end of the database" });
+                return Err(SnapshotError::Page { page, what: "it is beyond the end of the database" });
             };
             if *word & bit != 0 {
                 return Err(SnapshotError::UsedTwice { page });
@@ -103,7 +103,7 @@ impl<'r> TreeWalk<'r> {
         };
         self.claim(page, u64::from(record.pages))?;
         let mut last = 1;
-        for id in freelist_ids(bytes, count).ok_or_else(|| damaged(page, "the free list is cut off"))? {
+        for id in freelist_ids(bytes, count).ok_or_else(|| damaged(page, "the free list is truncated"))? {
             if id <= last || id >= self.high_water {
                 return Err(damaged(page, "the free list is not in order"));
             }
@@ -142,7 +142,7 @@ impl<'r> TreeWalk<'r> {
                 Ok(first.to_vec())
             }
             PageNode::Raw { kind: PageKind::Leaf, count: 0, .. } if depth > 0 => {
-                Err(damaged(page, "a leaf without entries"))
+                Err(damaged(page, "it is a leaf page without entries"))
             }
             PageNode::Raw { kind: PageKind::Leaf, count, bytes } => leaf(page, bytes, *count, progress),
             PageNode::Branch { children, keys } => {
@@ -159,7 +159,7 @@ impl<'r> TreeWalk<'r> {
                         page,
                         "the first key of a child page differs from the key that this page has for it",
                     )),
-                    None => Err(damaged(page, "a branch without children")),
+                    None => Err(damaged(page, "it is a branch page without children")),
                 }
             }
             PageNode::Raw { kind: PageKind::Branch | PageKind::Meta | PageKind::Freelist, .. } => {
@@ -172,7 +172,7 @@ impl<'r> TreeWalk<'r> {
 fn leaf(page: u64, bytes: &[u8], count: u16, progress: &mut WalkState<'_>) -> Result<Vec<u8>, WalkError> {
     let mut first = None;
     for entry in leaf_entries(bytes, count) {
-        let entry = entry.ok_or_else(|| damaged(page, "an element is not where bbolt puts it"))?;
+        let entry = entry.ok_or_else(|| damaged(page, "an element is at an invalid offset"))?;
         progress.order(page, entry.key, entry.key)?;
         first.get_or_insert_with(|| entry.key.to_vec());
         progress.reader.entry(entry)?;

@@ -45,14 +45,13 @@ pub(crate) fn check_endpoint(kind: &str, endpoint: &str) -> Result<bool, StoreEr
     if endpoint.contains('?') {
         return Err(refuse(match kind {
             "azure" => {
-                "must not have a query: put what follows `?` into AZURE_STORAGE_SAS_TOKEN, in the Secret or \
+                "must not have a query string: put the part after `?` into AZURE_STORAGE_SAS_TOKEN, in the Secret or \
                  credentials file"
             }
-            _ => "must not have a query: remove what follows `?`",
+            _ => "must not have a query string: remove the part after `?`",
         }));
     }
-    let uri: http::Uri =
-        endpoint.parse().map_err(|_| refuse("is not a URL; write https://host or https://host:port"))?;
+    let uri: http::Uri = endpoint.parse().map_err(|_| refuse("is not a URL: use https://host or https://host:port"))?;
     match (uri.scheme_str(), uri.host()) {
         (Some("https"), Some(_)) => Ok(true),
         (Some("http"), Some(_)) => Ok(false),
@@ -74,17 +73,19 @@ pub(crate) fn connect_http(
             let lines =
                 String::from_utf8_lossy(pem).lines().map(|line| format!("{}\n", line.trim())).collect::<String>();
             if lines.starts_with(PEM_IN_BASE64) {
-                return Err(refuse("it is base64-encoded once too often: decode it with `base64 -d`".to_owned()));
+                return Err(refuse(
+                    "the CA bundle has an extra layer of base64 encoding: decode it with `base64 -d`".to_owned(),
+                ));
             }
             let parsed: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(lines.as_bytes()).collect();
             let bundle = parsed.map_err(|error| match error {
                 pem::Error::MissingSectionEnd { .. } => {
-                    refuse("a certificate in it is cut off, or has lost its line breaks".to_owned())
+                    refuse("a certificate in the CA bundle is truncated, or has lost its line breaks".to_owned())
                 }
-                error => refuse(format!("not PEM: {error}")),
+                error => refuse(format!("the CA bundle is not valid PEM: {error}")),
             })?;
             if bundle.is_empty() {
-                let why = "there is no certificate in it (expected \"-----BEGIN CERTIFICATE-----\")";
+                let why = "the CA bundle contains no certificate (expected \"-----BEGIN CERTIFICATE-----\")";
                 return Err(refuse(why.to_owned()));
             }
             bundle

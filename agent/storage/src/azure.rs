@@ -254,8 +254,8 @@ impl ObjectStore for AzureStore {
             Ok(answer) if text_of(answer.headers(), SUPPORTS_LOCKS) == Some("true") => Ok(()),
             Ok(_) => Err(StoreError::InvalidConfiguration {
                 words: format!(
-                    "container {container:?} has no version-level immutability: enable it there, or remove \
-                     spec.azure.objectLock"
+                    "container {container:?} does not have version-level immutability enabled: enable it on the \
+                     container, or remove spec.azure.objectLock"
                 ),
             }),
             // A SAS token of a container may write what is locked, but not read what the container supports.

@@ -28,20 +28,20 @@ where
                 Ok(Some(Ok(frame))) => {
                     let Ok(chunk) = frame.into_data() else { continue };
                     let Some(left) = left.checked_sub(chunk.len() as u64) else {
-                        let words = format!("it is longer than the {length} bytes announced");
+                        let words = format!("it is longer than the expected {length} bytes");
                         return Some((Err(StoreError::Corrupt { store, key, words }), None));
                     };
                     return Some((Ok(chunk), Some((body, left, store, key))));
                 }
                 Ok(None) if left == 0 => return None,
-                Ok(None) => format!("the answer ended {left} bytes before the {length} announced"),
+                Ok(None) => format!("the response ended {left} bytes before the expected length of {length} bytes"),
                 Ok(Some(Err(error))) => {
                     let words = describe_causes(error.into().as_ref());
                     // The SDK of S3 compares while it reads.
                     if words.to_ascii_lowercase().contains("checksum mismatch") {
                         return Some((Err(StoreError::Corrupt { store, key, words }), None));
                     }
-                    format!("the answer broke off: {words}")
+                    format!("the response was interrupted: {words}")
                 }
                 Err(_elapsed) => format!("no data arrived for {} s", stall.as_secs()),
             };

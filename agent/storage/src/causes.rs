@@ -15,11 +15,11 @@ const CERTIFICATE_FAULTS: [(&str, &str); 3] = [
     ("not valid for any names", NAMELESS),
     (
         "CaUsedAsEndEntity",
-        "it is a CA certificate, which is accepted from a server only if it is itself in the CA bundle",
+        "it is a CA certificate, which is accepted as a server certificate only if it is in the CA bundle",
     ),
 ];
-const NAMELESS: &str = "it has no subjectAltName; issue a new one, with `-addext subjectAltName=DNS:HOST` (or \
-     IP:ADDRESS) for openssl req -x509";
+const NAMELESS: &str = "it has no subjectAltName; issue a new certificate, for example with `openssl req -x509` and \
+                        `-addext subjectAltName=DNS:HOST` (or IP:ADDRESS)";
 
 /// The refusal of a certificate, or of TLS altogether, wherever it is among the causes. `kind` is the field of the
 /// location's spec. Where it is that of a proxy, the proxy is named.
@@ -30,7 +30,7 @@ pub(crate) fn tls_refusal(
 ) -> Option<StoreError> {
     let proxy = find::<ProxyError>(error);
     let endpoint = match proxy {
-        Some(ProxyError { proxy, variable, .. }) => format!("the proxy {proxy} of {variable}"),
+        Some(ProxyError { proxy, variable, .. }) => format!("the proxy {proxy} set in {variable}"),
         None => endpoint.to_owned(),
     };
     let untrusted = |words: String| {
@@ -48,7 +48,7 @@ pub(crate) fn tls_refusal(
         rustls::Error::InvalidMessage(_) => {
             let advice = match proxy {
                 Some(ProxyError { variable, .. }) => {
-                    format!("write http:// in {variable}; the store is still reached by TLS")
+                    format!("use http:// in {variable}; the connection to the store still uses TLS")
                 }
                 None => format!("check whether spec.{kind}.endpoint should be http://"),
             };
@@ -65,7 +65,7 @@ pub(crate) fn tls_refusal(
 
 /// What a proxy that reads the requests answered in place of the store: its own pages, and that it wants a password.
 pub(crate) fn proxy_refusal(proxy: &str, store: &str, (status, is_html): (u16, bool)) -> Option<StoreError> {
-    let words = format!("HTTP {status} by {proxy} (to bypass the proxy, add the store to NO_PROXY)");
+    let words = format!("HTTP {status} from {proxy} (to bypass the proxy, add the store to NO_PROXY)");
     match (status, is_html) {
         (407, _) | (403, true) => Some(StoreError::InvalidConfiguration { words: format!("{store}: {words}") }),
         (500..=599, true) => Some(StoreError::Unavailable { store: store.to_owned(), words }),

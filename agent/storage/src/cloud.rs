@@ -182,9 +182,9 @@ impl CloudService {
         match timeout(self.timeouts.small, Limited::new(body, LARGEST_ANSWER).collect()).await {
             Ok(Ok(body)) => Ok(body.to_bytes()),
             Ok(Err(error)) => {
-                Err(self.unavailable(format!("the answer broke off: {}", describe_causes(error.as_ref()))))
+                Err(self.unavailable(format!("the response was interrupted: {}", describe_causes(error.as_ref()))))
             }
-            Err(_elapsed) => Err(self.unavailable("the answer stalled before its end".to_owned())),
+            Err(_elapsed) => Err(self.unavailable("timed out while reading the response".to_owned())),
         }
     }
 
@@ -241,7 +241,7 @@ impl CloudService {
     pub(crate) fn meta_of(&self, headers: &HeaderMap, version: &str) -> Result<(u64, ObjectMeta), StoreError> {
         let lengths = lengths_of(headers);
         let (length, size) =
-            lengths.ok_or_else(|| self.unavailable("the answer does not say how long it is".to_owned()))?;
+            lengths.ok_or_else(|| self.unavailable("the response has no valid content length".to_owned()))?;
         let etag = text_of(headers, version).map(str::to_owned);
         let last_modified = text_of(headers, "last-modified").and_then(parse_http_date);
         Ok((length, ObjectMeta { size, etag, checksum: None, last_modified }))
@@ -350,7 +350,7 @@ pub(crate) async fn empty_rest(
     if meta.size == offset {
         return Ok(ObjectStream { meta, body: futures::stream::empty().boxed() });
     }
-    let words = format!("it has {} bytes, byte {offset} was asked for", meta.size);
+    let words = format!("it has only {} bytes, but byte {offset} was requested", meta.size);
     Err(StoreError::Corrupt { store: store.describe(), key: key.clone(), words })
 }
 

@@ -127,7 +127,7 @@ where
         Ok(Ok(result)) => return result,
         Ok(Err(())) => format!("{what} was interrupted"),
         Err(_elapsed) => {
-            format!("{what} did not finish within {} s; is the file server reachable?", STEP_LIMIT.as_secs())
+            format!("{what} timed out after {} s; check that the file server is reachable", STEP_LIMIT.as_secs())
         }
     };
     Err(StoreError::Unavailable { store: place.description.clone(), words })
@@ -161,7 +161,7 @@ impl DirectoryRoot {
     }
 
     fn make_base(&self) -> Result<OpenDirectory, StoreError> {
-        self.root()?.make_directory(&self.below).map_err(|error| self.trouble("making the directory", &error))
+        self.root()?.make_directory(&self.below).map_err(|error| self.trouble("creating the directory", &error))
     }
 
     /// Refuses what would leave less free than must stay free. For archives, not for small objects: what retention
@@ -177,8 +177,9 @@ impl DirectoryRoot {
             return Ok(());
         }
         let words = format!(
-            "{} MiB of {} MiB are free, and Lifeboat keeps {} % of a local file system free, because etcd may be on \
-             it: delete backups, keep fewer, or give the directory its own, larger file system",
+            "{} MiB of {} MiB are free, and Lifeboat keeps {} % of a local file system free, because etcd may use the \
+             same file system: delete backups, retain fewer backups, or move the directory to a separate, larger file \
+             system",
             available >> 20,
             total >> 20,
             self.reserve_percent
@@ -290,7 +291,7 @@ impl DirectoryRoot {
             Some(Errno::ACCESS | Errno::PERM | Errno::ROFS) => StoreError::AccessDenied {
                 store,
                 words,
-                check: "owner and mode of the directory, whether it is mounted read-only, and root_squash on NFS",
+                check: "the owner and mode of the directory, whether it is mounted read-only, and root_squash on NFS",
             },
             Some(Errno::LOOP | Errno::XDEV) => StoreError::AccessDenied {
                 store,
@@ -300,7 +301,7 @@ impl DirectoryRoot {
             Some(Errno::NOTDIR | Errno::ISDIR | Errno::NAMETOOLONG) => StoreError::InvalidConfiguration {
                 words: format!("{store}: {words}: there is a file where a directory is needed, or the other way round"),
             },
-            Some(Errno::FBIG) => StoreError::TooLarge { what: words, limit: "the file system's".to_owned() },
+            Some(Errno::FBIG) => StoreError::TooLarge { what: words, limit: "set by the file system".to_owned() },
             Some(Errno::NOSYS | Errno::OPNOTSUPP) => StoreError::NotSupported { what: format!("{store}: {words}") },
             Some(_) | None => StoreError::Unavailable { store, words },
         }
@@ -416,7 +417,7 @@ impl ObjectStore for DirectoryStore {
             })
             .await?;
         if offset > meta.size {
-            let words = format!("it has {} bytes, byte {offset} was asked for", meta.size);
+            let words = format!("it has only {} bytes, but byte {offset} was requested", meta.size);
             return Err(self.place.corrupt(key, words));
         }
         let end = meta.size;
@@ -459,9 +460,9 @@ impl ObjectStore for DirectoryStore {
     }
 
     async fn has_racing_creates(&self) -> Result<bool, StoreError> {
-        self.run("looking at the file system", |place| {
+        self.run("checking the file system type", |place| {
             let kind = rustix::fs::fstatfs(place.root()?.as_fd());
-            let kind = kind.map_err(|error| place.trouble("looking at the file system", &error.into()))?.f_type;
+            let kind = kind.map_err(|error| place.trouble("checking the file system type", &error.into()))?.f_type;
             Ok(SMB.contains(&kind) || place.has_looked_first.load(Ordering::Relaxed))
         })
         .await
@@ -497,7 +498,7 @@ impl FileReader {
         })
         .await?;
         if chunk.is_empty() {
-            let words = format!("it ends at byte {}, {} were announced", self.at, self.end);
+            let words = format!("it ends at byte {}, but {} bytes were expected", self.at, self.end);
             return Err(self.place.corrupt(&self.key, words));
         }
         self.at += chunk.len() as u64;

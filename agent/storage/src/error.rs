@@ -55,7 +55,8 @@ pub enum StoreError {
     /// The TLS certificate of the endpoint is not one we trust.
     #[error(
         "the certificate of {endpoint} is not trusted: {words}; check caBundleRef in the spec of the location \
-         (caBundleFile in a location file), and that the certificate names the store's host and is within its dates"
+         (caBundleFile in a location file), and that the certificate matches the store's host name and is currently \
+         valid"
     )]
     UntrustedCertificate {
         /// The endpoint that was connected to.

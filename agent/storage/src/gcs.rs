@@ -199,7 +199,7 @@ impl GcsStore {
 
     fn parse<'a, T: Deserialize<'a>>(&self, body: &'a [u8]) -> Result<T, StoreError> {
         serde_json::from_slice(body)
-            .map_err(|error| self.service().unavailable(format!("an answer cannot be read: {error}")))
+            .map_err(|error| self.service().unavailable(format!("the response cannot be parsed: {error}")))
     }
 
     async fn fetch(&self, name: &str, key: &ObjectKey) -> Result<GcsObject, StoreError> {
@@ -362,7 +362,8 @@ impl ObjectStore for GcsStore {
         }
         Err(StoreError::InvalidConfiguration {
             words: format!(
-                "bucket {:?} has no object retention: enable it there, or remove spec.gcs.objectLock",
+                "bucket {:?} does not have object retention enabled: enable it on the bucket, or remove \
+                 spec.gcs.objectLock",
                 self.bucket.name
             ),
         })

@@ -126,7 +126,7 @@ impl HttpClient {
             return None;
         }
         let proxy = proxy_to(&self.proxies, &to)?;
-        Some(format!("the proxy {} of {}", proxy.uri(), proxy_variable(&to)))
+        Some(format!("the proxy {} set in {}", proxy.uri(), proxy_variable(&to)))
     }
 
     /// Sends a request, and waits for the head of the answer as long as something moves: no longer than `patience`
@@ -152,7 +152,7 @@ impl HttpClient {
 
 /// Nothing moved for too long.
 #[derive(Debug, thiserror::Error)]
-#[error("no answer, and no data was transferred for {} s", .0.as_secs())]
+#[error("no response, and no data was transferred for {} s", .0.as_secs())]
 pub(crate) struct SilenceError(Duration);
 
 /// When a request last got further.
@@ -258,7 +258,7 @@ fn proxy_variable(to: &Uri) -> &'static str {
 
 /// What went wrong on the way to or at a proxy.
 #[derive(Debug, thiserror::Error)]
-#[error("by the proxy {proxy} of {variable} (to bypass the proxy, add the store to NO_PROXY)")]
+#[error("cannot connect through the proxy {proxy} set in {variable} (to bypass the proxy, add the store to NO_PROXY)")]
 pub(crate) struct ProxyError {
     pub(crate) proxy: Uri,
     /// Where the environment names it.

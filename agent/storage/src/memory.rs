@@ -112,7 +112,7 @@ impl ObjectStore for MemoryStore {
             return Err(StoreError::Corrupt {
                 store: self.describe(),
                 key: key.clone(),
-                words: format!("it has {} bytes, byte {offset} was asked for", meta.size),
+                words: format!("it has only {} bytes, but byte {offset} was requested", meta.size),
             });
         };
         let bytes = object.bytes.slice(start..);

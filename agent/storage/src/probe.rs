@@ -47,9 +47,10 @@ pub async fn create_once(store: &dyn ObjectStore, key: &ObjectKey, body: Bytes) 
 /// be lucky.
 const RACE_LOST: &str = ".lifeboat-race-lost";
 /// What stands in it.
-const RACE_LOST_WORDS: &[u8] = b"Several who created one object here at once were each told that they had. Masters \
-cannot agree on a restore in such a store. Remove this object once the store is another one or was upgraded; the \
-next probe tries again.\n";
+const RACE_LOST_WORDS: &[u8] = b"This store let several clients create the same object at once. Control-plane nodes \
+                                 cannot safely coordinate a restore in such a store. After you have upgraded or \
+                                 replaced the store, delete this object, so that the next probe tests the store \
+                                 again.\n";
 /// Who creates one name at once, and how often that is tried.
 const RACERS: u64 = 16;
 const ROUNDS: u64 = 6;
@@ -73,7 +74,7 @@ pub async fn probe_conditional_create(store: &dyn ObjectStore, key: &ObjectKey) 
         return Ok(false);
     }
     let (patience, never) = (RetryPolicy::until(PATIENCE), CancellationToken::new());
-    let kept = retry("creating an object twice", patience, &never, || async {
+    let kept = retry("testing conditional writes", patience, &never, || async {
         store.erase(key).await?;
         refuses_second_create(store, key).await
     });

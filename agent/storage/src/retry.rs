@@ -107,7 +107,7 @@ where
         if Instant::now() + pause >= deadline {
             return Err(given_up(description, attempts, policy.deadline, last));
         }
-        tracing::debug!(description, attempts, ?pause, error = ?last, "asking the store again");
+        tracing::debug!(description, attempts, ?pause, error = ?last, "retrying the request to the store");
         tokio::select! {
             biased;
             () = cancel.cancelled() => return Err(StoreError::Cancelled { what: description.to_owned() }),
@@ -124,8 +124,7 @@ async fn bounded<T>(deadline: Option<Instant>, operation: impl Future<Output = T
 }
 
 fn given_up(description: &str, attempts: u32, deadline: Duration, last: Option<(String, String)>) -> StoreError {
-    let (store, words) =
-        last.unwrap_or_else(|| ("the store".to_owned(), format!("{description} got no answer in time")));
+    let (store, words) = last.unwrap_or_else(|| ("the store".to_owned(), format!("{description} timed out")));
     StoreError::Unavailable {
         store,
         words: format!("{words} (after {attempts} attempts within {} s)", deadline.as_secs()),

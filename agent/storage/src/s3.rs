@@ -148,7 +148,7 @@ impl S3Store {
             }
             (Some(true), None) => {
                 // Half a listing taken for a whole one would make archives look lost.
-                let words = "a listing was cut off without a token to continue it".to_owned();
+                let words = "a listing was truncated, but has no continuation token".to_owned();
                 return Err(StoreError::Unavailable { store: self.describe(), words });
             }
             (Some(false) | None, _) => None,
@@ -408,7 +408,8 @@ impl ObjectStore for S3Store {
             Err(error) if is_code(&error, "ObjectLockConfigurationNotFoundError") => {
                 Err(StoreError::InvalidConfiguration {
                     words: format!(
-                        "bucket {:?} was created without object lock: create one with it, or remove spec.s3.objectLock",
+                        "bucket {:?} was created without object lock: create a bucket with object lock enabled, or \
+                         remove spec.s3.objectLock",
                         client.bucket
                     ),
                 })

@@ -412,7 +412,7 @@ async fn what_is_wrong_with_a_proxy_is_not_blamed_on_the_store() {
                 (variable, format!("https://127.0.0.1:{port}")),
                 ("TEST_AUTHORITY", nothing.path().display().to_string()),
                 ("TEST_ENDPOINT", "https://store.lifeboat.invalid:9000".to_owned()),
-                ("TEST_WORDS", format!("the proxy https://127.0.0.1:{port}/ of {variable} {words}")),
+                ("TEST_WORDS", format!("the proxy https://127.0.0.1:{port}/ set in {variable} {words}")),
             ];
             run_as_child("child_is_told", environment).await;
         }
@@ -433,7 +433,7 @@ async fn a_page_of_the_proxy_is_not_blamed_on_the_store() {
             ("HTTP_PROXY", format!("http://me:hush@127.0.0.1:{port}")),
             ("TEST_AUTHORITY", nothing.path().display().to_string()),
             ("TEST_ENDPOINT", "http://store.lifeboat.invalid:9000".to_owned()),
-            ("TEST_WORDS", format!("HTTP {status} by the proxy http://127.0.0.1:{port}/ of HTTP_PROXY")),
+            ("TEST_WORDS", format!("HTTP {status} from the proxy http://127.0.0.1:{port}/ set in HTTP_PROXY")),
             ("TEST_CLASS", class.to_owned()),
         ];
         run_as_child("child_is_told", environment.clone()).await;

@@ -101,7 +101,11 @@ async fn an_untrusted_certificate_is_permanent_and_names_the_bundle() {
     let another = S3Config { ca_bundle_pem: Some(make_certificate().authority), ..gateway.config() };
     assert_all(&refusals(another).await, ErrorClass::Refused, &["not trusted", "caBundleRef"]);
     let by_name = S3Config { endpoint: Some(format!("https://localhost:{}", gateway.port)), ..gateway.config() };
-    assert_all(&refusals(by_name).await, ErrorClass::Refused, &["not trusted", "localhost", "names the store's host"]);
+    assert_all(
+        &refusals(by_name).await,
+        ErrorClass::Refused,
+        &["not trusted", "localhost", "matches the store's host"],
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -132,7 +132,7 @@ async fn a_server_of_tls_that_is_spoken_to_without_is_recognised() {
         let (store, _) = ill_store(BrokenServer::Says(answer)).await;
         let error = store.list(&ListRequest::under("")).await.unwrap_err();
         assert_eq!(error.class(), ErrorClass::Misconfigured, "{error}");
-        assert!(error.to_string().contains("write https:// in spec.s3.endpoint"), "{error}");
+        assert!(error.to_string().contains("use https:// in spec.s3.endpoint"), "{error}");
     }
 }
 

@@ -41,7 +41,10 @@ impl MemoryScratch {
 impl HashKvScratch for MemoryScratch {
     fn append(&mut self, mut bytes: &[u8]) -> Result<()> {
         if self.size() + bytes.len() > self.limit {
-            return Err(Error::new(ErrorKind::StorageFull, format!("its {} bytes of memory are full", self.limit)));
+            return Err(Error::new(
+                ErrorKind::StorageFull,
+                format!("its memory buffer of {} bytes is full", self.limit),
+            ));
         }
         while !bytes.is_empty() {
             if self.pieces.last().is_none_or(|last| last.len() == PIECE) {

@@ -370,7 +370,7 @@ fn open(
         (builder.with_access_key(key).with_credential_type("access_key"), false)
     } else if let Some(secret) = keys.get(AzureKeyName::ClientSecret) {
         let (Some(tenant), Some(client)) = (tenant, client) else {
-            let words = "AZURE_CLIENT_SECRET needs AZURE_TENANT_ID and AZURE_CLIENT_ID beside it".to_owned();
+            let words = "AZURE_CLIENT_SECRET also requires AZURE_TENANT_ID and AZURE_CLIENT_ID".to_owned();
             return Err(StoreError::CredentialsMissing { words });
         };
         let builder = builder.with_client_secret_authorization(client, secret, tenant);

@@ -79,7 +79,7 @@ fn refuse(account: &AzureAccount, answer: AzureRefusal<'_>, key: Option<&ObjectK
         },
         // A wrong clock is mended from outside while we wait.
         ("AuthenticationFailed", _) if message.to_ascii_lowercase().contains("date header") => {
-            account.service.unavailable(format!("{words}; set the clocks of the masters (NTP)"))
+            account.service.unavailable(format!("{words}; synchronize the clocks of the control-plane nodes (NTP)"))
         }
         ("AuthenticationFailed" | "InvalidAuthenticationInfo" | "NoAuthenticationInformation", _) => {
             denied("the keys in the Secret or credentials file, and that a SAS token has not expired")
@@ -88,28 +88,30 @@ fn refuse(account: &AzureAccount, answer: AzureRefusal<'_>, key: Option<&ObjectK
             denied("that the account allows access by key, or use a service principal or an identity")
         }
         ("AuthorizationPermissionMismatch" | "InsufficientAccountPermissions", _) => denied(
-            "that this identity has the role Storage Blob Data Contributor, or the SAS token the permissions racwdl; \
-             spec.azure.objectLock needs Storage Blob Data Owner, or racwdli",
+            "that this identity has the role Storage Blob Data Contributor, or that the SAS token has the permissions \
+             racwdl; spec.azure.objectLock needs Storage Blob Data Owner, or racwdli",
         ),
         // A lock that the container does not know.
         (code, _) if code.contains("Immutab") => {
             misfit("spec.azure.objectLock needs a container with version-level immutability")
         }
         ("AuthorizationFailure" | "AuthorizationSourceIPMismatch", _) => {
-            denied("the firewall and the networks of the storage account")
+            denied("the firewall and network rules of the storage account")
         }
         (code, _) if code.contains("QuotaExceeded") => StoreError::Full { store: store.clone(), words },
         (_, 507) => StoreError::Full { store: store.clone(), words },
-        (_, 413) => StoreError::TooLarge { what: about(), limit: format!("the store's ({words})") },
+        (_, 413) => StoreError::TooLarge { what: about(), limit: format!("set by the store ({words})") },
         ("BlobArchived" | "BlobBeingRehydrated", _) => StoreError::NotSupported {
-            what: format!("{} is in the archive tier and must be rehydrated there first ({words})", about()),
+            what: format!("{} is in the archive tier and must be rehydrated first ({words})", about()),
         },
-        (_, 501) => StoreError::NotSupported { what: format!("{store} answered {words}") },
+        (_, 501) => StoreError::NotSupported { what: format!("{store} responded with {words}") },
         // The bytes changed on the way; sent again they may arrive whole.
         ("Md5Mismatch" | "Crc64Mismatch", _) | (_, 408 | 409 | 425 | 429 | 500..=599) => {
             account.service.unavailable(words)
         }
-        (_, _) if is_html => misfit("this is a web page, not an answer of Azure Blob: check spec.azure.endpoint"),
+        (_, _) if is_html => {
+            misfit("the response is a web page, not an Azure Blob Storage response: check spec.azure.endpoint")
+        }
         (_, 401 | 403) => denied("the permissions of these keys or this identity on the container"),
         (_, _) => misfit("check spec.azure"),
     }

@@ -86,7 +86,7 @@ impl AzureUpload {
             .map_err(|error| service.unavailable(format!("a list of blocks cannot be read: {error}")))?;
         let there = list.committed_blocks.blocks.iter().map(|block| (block.name.as_str(), block.size));
         if !there.eq(whole.parts.iter().map(|part| (part.etag.as_str(), part.size))) {
-            return Err(service.corrupt(key, "it consists of other blocks than were uploaded".to_owned()));
+            return Err(service.corrupt(key, "its blocks differ from the blocks that were uploaded".to_owned()));
         }
         if self.is_unproven.load(Ordering::Relaxed) && read_crc32(&self.store, key).await? != whole.crc32 {
             return Err(service.corrupt(key, "its content differs from what was uploaded".to_owned()));

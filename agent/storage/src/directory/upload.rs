@@ -36,7 +36,7 @@ impl DirectoryUpload {
         let upload_id = new_id();
         let pending = PendingUpload { key: key.clone(), upload_id, initiated: Some(Timestamp::now()) };
         let wanted = pending.clone();
-        let data = run_blocking(place, "beginning an upload", move |place| {
+        let data = run_blocking(place, "starting an upload", move |place| {
             place.check_room(place.make_base()?.as_fd(), 0)?;
             // Best effort: they are empty and cost nothing but their names.
             let _ = remove_emptied(place);
@@ -209,7 +209,7 @@ pub(super) fn open_scratch(
         let data = scratch.create_file(DATA_FILE)?;
         Ok((scratch, data))
     });
-    made.map_err(|error| place.trouble("beginning a write", &error))
+    made.map_err(|error| place.trouble("starting a write", &error))
 }
 
 /// Ids come back from callers; nothing but a name of ours may reach the file system.

@@ -63,7 +63,7 @@ impl GcsKey {
         match (found.next(), found.next()) {
             (Some(key), None) => Ok(key),
             (Some(_), Some(_)) => Err(StoreError::InvalidConfiguration {
-                words: "the Secret has the JSON of several Google accounts: leave one".to_owned(),
+                words: "the Secret contains JSON credentials for several Google accounts: keep only one".to_owned(),
             }),
             (None, _) => Err(missing("the Secret")),
         }
@@ -133,7 +133,7 @@ fn as_given_out(text: &str) -> Cow<'_, str> {
 
 fn missing(place: &str) -> StoreError {
     StoreError::CredentialsMissing {
-        words: format!("{place} has no JSON of a Google service account (\"type\": \"service_account\")"),
+        words: format!("{place} contains no JSON key for a Google service account (\"type\": \"service_account\")"),
     }
 }
 
@@ -218,7 +218,7 @@ pub(super) fn open(key: Option<GcsKey>, bucket: &str, http: TokenHttp) -> Result
         builder = builder.with_service_account_key(key.0);
     }
     let built = builder.build().map_err(|error| {
-        wrong(format!("the JSON of the Google service account cannot be used: {}", describe_causes(&error)))
+        wrong(format!("the JSON key of the Google service account cannot be used: {}", describe_causes(&error)))
     })?;
     let provider = built.credentials().clone();
     Ok(if has_key { TokenSource::Google(provider) } else { TokenSource::Machine(provider) })
@@ -278,8 +278,9 @@ type TokenError = Box<dyn Error + Send + Sync>;
 
 impl WorkloadFederation {
     fn new(key: &GcsKey, http: TokenHttp) -> Result<Self, StoreError> {
-        let account: ExternalAccount = serde_json::from_str(key.as_json())
-            .map_err(|error| wrong(format!("the JSON of the workload identity federation cannot be used: {error}")))?;
+        let account: ExternalAccount = serde_json::from_str(key.as_json()).map_err(|error| {
+            wrong(format!("the JSON configuration for workload identity federation cannot be used: {error}"))
+        })?;
         if account.credential_source.file.is_none() && account.credential_source.url.is_none() {
             let what = "workload identity federation with a credential_source other than a file or a URL".to_owned();
             return Err(StoreError::NotSupported { what });
@@ -340,12 +341,12 @@ impl WorkloadFederation {
                 }
                 String::from_utf8(self.ask(request.body(String::new())?).await?)?
             }
-            (None, None) => return Err("credential_source names neither a file nor a URL".into()),
+            (None, None) => return Err("credential_source specifies neither a file nor a URL".into()),
         };
         let Some(field) = &format.subject_token_field_name else { return Ok(text) };
         let document: serde_json::Value = serde_json::from_str(&text)?;
         let token = document.get(field).and_then(serde_json::Value::as_str);
-        Ok(token.ok_or_else(|| format!("the token's document has no field {field:?}"))?.to_owned())
+        Ok(token.ok_or_else(|| format!("the JSON from credential_source has no field {field:?}"))?.to_owned())
     }
 
     async fn ask(&self, request: Request<String>) -> Result<Vec<u8>, TokenError> {

@@ -79,10 +79,10 @@ fn refuse(bucket: &GcsBucket, answer: GcsRefusal<'_>, key: Option<&ObjectKey>) -
             StoreError::Full { store: store.clone(), words }
         }
         (_, 507) => StoreError::Full { store: store.clone(), words },
-        (_, 413) => StoreError::TooLarge { what: about(), limit: format!("the store's ({words})") },
-        (_, 501) => StoreError::NotSupported { what: format!("{store} answered {words}") },
+        (_, 413) => StoreError::TooLarge { what: about(), limit: format!("set by the store ({words})") },
+        (_, 501) => StoreError::NotSupported { what: format!("{store} responded with {words}") },
         (_, _) if is_html => {
-            misfit("this is a web page, not an answer of Google Cloud Storage: check spec.gcs.endpoint")
+            misfit("the response is a web page, not a Google Cloud Storage response: check spec.gcs.endpoint")
         }
         (_, 404) => StoreError::InvalidConfiguration {
             words: format!(
@@ -92,8 +92,8 @@ fn refuse(bucket: &GcsBucket, answer: GcsRefusal<'_>, key: Option<&ObjectKey>) -
         },
         (_, 401) => denied("the JSON in the Secret or credentials file"),
         (_, 403) => denied(
-            "that this service account has the role Storage Object User on the bucket, and with spec.gcs.objectLock \
-             Storage Legacy Bucket Writer as well",
+            "that this service account has the role Storage Object User on the bucket; spec.gcs.objectLock also needs \
+             Storage Legacy Bucket Writer",
         ),
         (_, _) => misfit("check spec.gcs"),
     }

@@ -159,7 +159,7 @@ impl LearnedCallOptions {
                 // Where nothing answered, whatever came to the other question says more.
                 return if answer_of(refusal).is_none() { next } else { outcome };
             }
-            tracing::info!(?complaint, "the store rejected the request's options; retrying with others");
+            tracing::info!(?complaint, "the store rejected the request's options; retrying with different options");
             (manner, outcome) = (other, next);
             is_address_known |= matches!(complaint, RefusalCause::Address | RefusalCause::Path);
             self.keep(manner, is_address_known);

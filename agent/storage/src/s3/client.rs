@@ -234,7 +234,7 @@ pub(super) async fn connect(config: S3Config) -> Result<S3Client, StoreError> {
         timeouts,
     } = config;
     if insecure_skip_tls_verify {
-        let what = "spec.s3.insecureSkipTLSVerify; give the endpoint's CA in spec.s3.caBundleRef instead".to_owned();
+        let what = "spec.s3.insecureSkipTLSVerify; provide the endpoint's CA in spec.s3.caBundleRef instead".to_owned();
         return Err(StoreError::NotSupported { what });
     }
     check_bucket(&bucket)?;

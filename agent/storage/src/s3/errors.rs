@@ -113,8 +113,8 @@ impl StoreDescription {
             StoreError::Full { store: store.clone(), words: format!("{words}{versions}") }
         };
         let place = match (region, endpoint) {
-            (Some(region), _) => format!("; the store says that its region is {region:?}"),
-            (None, Some(endpoint)) => format!("; the store says that the bucket is at {:?}", shorten(endpoint)),
+            (Some(region), _) => format!("; the store reports that its region is {region:?}"),
+            (None, Some(endpoint)) => format!("; the store reports that the bucket is at {:?}", shorten(endpoint)),
             (None, None) => String::new(),
         };
         let elsewhere = || {
@@ -123,7 +123,7 @@ impl StoreDescription {
         };
 
         if wants_tls {
-            return misfit("the server speaks TLS: write https:// in spec.s3.endpoint");
+            return misfit("the server requires TLS: use https:// in spec.s3.endpoint");
         }
         if let Some(proxy) = self.proxy.as_ref().filter(|_| code.is_empty())
             && let Some(error) = proxy_refusal(proxy, &store, (status, is_html))
@@ -175,7 +175,8 @@ impl StoreDescription {
 
             // A wrong clock is mended from outside while we wait; the SDK also corrects for it.
             ("RequestTimeTooSkewed" | "RequestExpired", _, _) => {
-                self.unavailable(format!("{words}; set the clocks of the masters and of the store (NTP)"))
+                self.unavailable(format!("{words}; synchronize the clocks of the control-plane nodes and the store \
+                                          (NTP)"))
             }
             (
                 "XMinioStorageFull" | "InsufficientStorage" | "QuotaExceeded" | "XMinioAdminBucketQuotaExceeded"
@@ -197,11 +198,11 @@ impl StoreDescription {
                 StoreError::TooLarge { what: about(key), limit }
             }
             ("NotImplemented" | "MethodNotAllowed", _, _) | (_, 501, _) => {
-                StoreError::NotSupported { what: format!("{store} answered {words}") }
+                StoreError::NotSupported { what: format!("{store} responded with {words}") }
             }
             ("InvalidObjectState", _, _) => StoreError::NotSupported {
                 what: format!(
-                    "{} is in an archive storage class and must be retrieved there first ({words})",
+                    "{} is in an archive storage class and must be retrieved from that class first ({words})",
                     about(key)
                 ),
             },
@@ -228,12 +229,12 @@ impl StoreDescription {
             }
             (_, 301 | 302 | 307 | 308, _) => elsewhere(),
             (_, _, _) if is_html => misfit(
-                "this is a web page, not an S3 answer: check that spec.s3.endpoint is the API's address and not a \
-                 console's",
+                "the response is a web page, not an S3 response: check that spec.s3.endpoint is the address of the S3 \
+                 API, not of a web console",
             ),
-            (_, 200..=299, _) => self.unavailable(format!("the answer could not be read ({words})")),
+            (_, 200..=299, _) => self.unavailable(format!("the response could not be read ({words})")),
             (_, 404, _) => misfit(
-                "this is not an S3 answer: check that spec.s3.endpoint is only the store's address, without the \
+                "this is not an S3 response: check that spec.s3.endpoint is only the store's address, without the \
                  bucket, and check spec.s3.forcePathStyle",
             ),
             (_, _, _) => misfit("check spec.s3"),
@@ -251,16 +252,16 @@ impl StoreDescription {
         }
         if find::<hyper::Error>(error).is_some_and(hyper::Error::is_parse) {
             let (endpoint, words) = (&self.endpoint, describe_causes(error));
-            return Some(
-                self.unavailable(format!(
-                    "{endpoint} does not answer in HTTP ({words}): if it uses TLS, write https://"
-                )),
-            );
+            return Some(self.unavailable(format!(
+                "{endpoint} did not send a valid HTTP response ({words}): if it uses TLS, change the endpoint to \
+                 https://"
+            )));
         }
         if self.endpoint.starts_with("http://") && is_cut_off(error) {
             let (endpoint, words) = (&self.endpoint, describe_causes(error));
             return Some(self.unavailable(format!(
-                "{endpoint} ended the connection ({words}): was it restarted? If it never answers, try https://"
+                "{endpoint} closed the connection ({words}): the store may have restarted. If it never responds, try \
+                 https://"
             )));
         }
         tls_refusal("s3", (&self.store, &self.endpoint), error)

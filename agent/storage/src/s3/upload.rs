@@ -51,7 +51,7 @@ impl S3Upload {
             answer.await.map_err(|error| match (client.told.outcome(error, Some(key)), &client.storage_class) {
                 (StoreError::InvalidConfiguration { words }, Some(class)) => StoreError::InvalidConfiguration {
                     words: format!(
-                        "{words}; does the store have the class {:?} of spec.s3.storageClass?",
+                        "{words}; check that the store supports the class {:?} in spec.s3.storageClass",
                         class.as_str()
                     ),
                 },
@@ -80,7 +80,9 @@ impl S3Upload {
         if read == whole.crc32 {
             return Ok(meta);
         }
-        Err(client.told.corrupt(key, format!("its bytes have CRC32 {read:08x}, but {:08x} was sent", whole.crc32)))
+        Err(client
+            .told
+            .corrupt(key, format!("its content has CRC32 {read:08x}, but the uploaded data had {:08x}", whole.crc32)))
     }
 
     /// Locks what was made where the store has forgotten the lock that it took as the upload began, as Ceph did before
@@ -123,7 +125,7 @@ impl ObjectUpload for S3Upload {
         // What lies in some classes cannot be read back.
         let is_classed = client.storage_class.is_some();
         let Ok(part_number) = i32::try_from(number) else {
-            return Err(client.told.corrupt(key, format!("no upload has a part {number}")));
+            return Err(client.told.corrupt(key, format!("{number} is not a valid part number")));
         };
         let answer = client.manners.ask(|manner| {
             let mut call = client
@@ -147,7 +149,9 @@ impl ObjectUpload for S3Upload {
         match answer.checksum_crc32() {
             Some(kept) if kept != encoded => {
                 // Sending it again replaces it, so this is no verdict about the object.
-                let words = format!("part {number} arrived changed (CRC32 {kept}, sent {encoded})");
+                let words = format!(
+                    "part {number} was corrupted in transit (the store has CRC32 {kept}, but {encoded} was sent)"
+                );
                 return Err(client.told.unavailable(words));
             }
             Some(_) => {}
