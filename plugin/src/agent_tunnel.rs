@@ -42,7 +42,7 @@ impl AgentTunnel {
     pub async fn connect(&self, port: u16) -> Result<impl AsyncRead + AsyncWrite + Unpin + use<>, CommandFailure> {
         let forwarding = self.pods.portforward(&self.pod, &[port]).await;
         let mut forwarder = forwarding.map_err(|error| CommandFailure::of_request(&error, self.right.clone()))?;
-        let silent = || CommandFailure::NotDone(format!("pod {} gives no way to its port {port}", self.pod));
+        let silent = || CommandFailure::NotDone(format!("cannot open a port-forward to pod {}, port {port}", self.pod));
         let stream = forwarder.take_stream(port).ok_or_else(silent)?;
         if let Some(complaint) = forwarder.take_error(port) {
             // A port at which nobody listens would be silent for ever.

@@ -48,7 +48,10 @@ fn list_screen(backups: ReadableObjects<EtcdBackup>, now: Timestamp, width: usiz
         screen.table(["BACKUP", "STATUS", "AGE", "SIZE", "VERIFIED", "SCHEDULE", "KEPT"], &rows);
     }
     if !unreadable.is_empty() {
-        screen.paragraph(&format!("Of another version of Lifeboat, and not shown: {}", unreadable.join(", ")));
+        screen.paragraph(&format!(
+            "Not shown, because another version of Lifeboat wrote them: {}",
+            unreadable.join(", ")
+        ));
     }
     screen.into_text()
 }
@@ -63,7 +66,7 @@ fn row(backup: &EtcdBackup, now: Timestamp) -> [String; 7] {
         or_dash(time_of(backup).map(|time| age(time, now))),
         or_dash(status.size.as_ref().map(ToString::to_string)),
         or_dash(status.verification.as_ref().map(|verification| verification.level.as_str().to_owned())),
-        schedule.or(status.purpose.clone()).unwrap_or_else(|| "by hand".to_owned()),
+        schedule.or(status.purpose.clone()).unwrap_or_else(|| "manual".to_owned()),
         or_dash(keeping(backup)),
     ]
 }
@@ -73,13 +76,13 @@ fn keeping(backup: &EtcdBackup) -> Option<String> {
     let status = backup.status.as_ref()?;
     let pin = find(&status.conditions, ConditionType::Pinned).filter(|pin| pin.status == "True");
     if let Some(pin) = pin {
-        return Some(format!("for ever: {}", pin.message));
+        return Some(format!("pinned: {}", pin.message));
     }
     let expiry = status.expiry.as_ref()?;
     let reasons = expiry.reasons.join(", ");
     Some(match expiry.decision {
         ExpiryDecision::Keep => reasons,
-        ExpiryDecision::Expire => format!("goes: {reasons}"),
+        ExpiryDecision::Expire => format!("to be deleted: {reasons}"),
     })
 }
 
@@ -91,7 +94,7 @@ pub async fn run_pin(
     let PinBackupArguments { backup, reason } = arguments;
     write_pin(cluster, backup, reason).await?;
     let is_held = |found: &EtcdBackup| pin_of(found).is_some_and(|held| reason.starts_with(held));
-    let said = format!("{backup} is kept for ever: {reason}\n");
+    let said = format!("{backup} is pinned, and is kept until you unpin it: {reason}\n");
     settled(cluster, backup, said, is_held).await
 }
 
@@ -99,7 +102,9 @@ pub async fn run_pin(
 pub async fn run_unpin(cluster: &ClusterConnection, backup: &str) -> Result<CommandAnswer, CommandFailure> {
     // The empty annotation also removes one that was found in the bucket.
     write_pin(cluster, backup, "").await?;
-    let said = format!("{backup} is no longer pinned: the policy of its schedule, if it has one, decides upon it.\n");
+    let said = format!(
+        "{backup} is no longer pinned. If it belongs to a schedule, that schedule's retention applies again.\n"
+    );
     settled(cluster, backup, said, |found| pin_of(found).is_none()).await
 }
 
@@ -130,9 +135,10 @@ async fn settled(
         last = find(&status.conditions, ConditionType::Ready).map(|ready| ready.message.clone());
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
-    let last = last.unwrap_or_else(|| "nobody has looked at it".to_owned());
+    let last = last.unwrap_or_else(|| "no status yet".to_owned());
     Err(CommandFailure::NotDone(format!(
-        "it was asked for, and no agent has done it yet; it will be, once one can. {name}: {last}"
+        "the change was requested, but no agent has applied it yet. It will be applied as soon as an agent is able to. \
+         Status of {name}: {last}"
     )))
 }
 
@@ -167,9 +173,9 @@ mod tests {
             "\
 BACKUP           STATUS     AGE   SIZE   VERIFIED   SCHEDULE   KEPT
 new              Complete   1h    -      -          nightly    last 7, daily
-old              -          24h   -      -          by hand    for ever: audit \\u{1b}[31m
+old              -          24h   -      -          manual     pinned: audit \\u{1b}[31m
 before-upgrade   -          2d    -      -          Safety     -
-Of another version of Lifeboat, and not shown: odd
+Not shown, because another version of Lifeboat wrote them: odd
 "
         );
         assert_eq!(list_screen(ReadableObjects::default(), now, 100), "There are no backups.\n");

@@ -56,7 +56,7 @@ pub async fn run_backup(
     let asked = Timestamp::now().to_string();
     cluster.patch::<EtcdBackupSchedule>(&name, json!({"metadata": {"annotations": {label::RUN_NOW: asked}}})).await?;
     if !arguments.wait {
-        let text = format!("A backup by schedule {name} was asked for. To see it: kubectl lifeboat list {name}\n");
+        let text = format!("Requested a backup from schedule {name}. To see it: kubectl lifeboat backup list\n");
         return Ok(CommandAnswer::well(text));
     }
     let mut progress = ProgressPrinter::new();
@@ -90,9 +90,12 @@ fn only_schedule(schedules: &ReadableObjects<EtcdBackupSchedule>) -> Result<Stri
     match names.as_slice() {
         [only] => Ok((*only).to_owned()),
         [] => Err(CommandFailure::NotFound(
-            "there is no schedule to back up by: kubectl lifeboat status says what is missing".to_owned(),
+            "there is no schedule to run: `kubectl lifeboat status` shows what is missing".to_owned(),
         )),
-        several => Err(CommandFailure::Usage(format!("say which schedule is to run: {}", several.join(", ")))),
+        several => Err(CommandFailure::Usage(format!(
+            "there are several schedules; specify which one to run: {}",
+            several.join(", ")
+        ))),
     }
 }
 
@@ -103,7 +106,7 @@ fn follow(run: &ObservedRun) -> RunState {
         _ if own.is_empty() => awaited(run),
         Some(going) => RunState::Going(moment(going)),
         None if own.len() >= copies || is_obeyed(run) => RunState::Ended(outcome(&own)),
-        None => RunState::Going(ProgressMoment::of("waits for further copies")),
+        None => RunState::Going(ProgressMoment::of("waiting for the remaining copies")),
     }
 }
 
@@ -133,23 +136,23 @@ fn awaited(run: &ObservedRun) -> RunState {
     let status = run.schedule.status.clone().unwrap_or_default();
     let waited = run.now.duration_since(run.asked_at);
     if let Some(running) = status.active.first() {
-        return RunState::Going(ProgressMoment::of(format!(
-            "begins when {} is over, which still goes on",
-            running.name
-        )));
+        return RunState::Going(ProgressMoment::of(format!("waiting for backup {} to finish first", running.name)));
     }
     let ready = find(&status.conditions, ConditionType::Ready).filter(|ready| ready.status == "False");
     match ready {
         Some(ready) if waited > PATIENCE_WITH_TROUBLE => {
-            let words =
-                format!("No backup was begun: {} It begins by itself once that is mended.\n", sentence(&ready.message));
+            let words = format!(
+                "The backup has not started: {} It starts automatically after you fix the problem.\n",
+                sentence(&ready.message)
+            );
             RunState::Ended(CommandAnswer { text: words, is_well: false })
         }
         None if waited > PATIENCE => {
-            let words = "No backup was begun: does an operator run? kubectl lifeboat doctor looks.\n";
+            let words =
+                "The backup has not started. Run `kubectl lifeboat doctor` to check that the operator is running.\n";
             RunState::Ended(CommandAnswer { text: words.to_owned(), is_well: false })
         }
-        Some(_) | None => RunState::Going(ProgressMoment::of("waits for the operator")),
+        Some(_) | None => RunState::Going(ProgressMoment::of("waiting for the operator")),
     }
 }
 
@@ -172,7 +175,10 @@ fn moment(backup: &EtcdBackup) -> ProgressMoment {
         },
         None => {
             let words = find(&status.conditions, ConditionType::Ready).map(|ready| ready.message.clone());
-            ProgressMoment::of(format!("{name}: {}", words.unwrap_or_else(|| "waits for a master".to_owned())))
+            ProgressMoment::of(format!(
+                "{name}: {}",
+                words.unwrap_or_else(|| "waiting for a control-plane node".to_owned())
+            ))
         }
     }
 }
@@ -254,12 +260,12 @@ mod tests {
         let missing = json!({"conditions": [condition("Ready", "False", "location l does not exist")]});
         let busy = json!({"active": [{"name": "s-0"}]});
         for (status, backups, waited, is_well, words) in [
-            (json!({}), vec![], 1, None, "waits for the operator"),
-            (json!({}), vec![], 181, Some(false), "does an operator run?"),
-            (busy, vec![], 500, None, "begins when s-0 is over"),
-            (missing.clone(), vec![], 1, None, "waits"),
-            (missing, vec![], 31, Some(false), "location l does not exist. It begins"),
-            (obeyed(), vec![json!({})], 2, None, "s-0: waits for a master"),
+            (json!({}), vec![], 1, None, "waiting for the operator"),
+            (json!({}), vec![], 181, Some(false), "check that the operator is running"),
+            (busy, vec![], 500, None, "waiting for backup s-0 to finish"),
+            (missing.clone(), vec![], 1, None, "waiting"),
+            (missing, vec![], 31, Some(false), "location l does not exist. It starts"),
+            (obeyed(), vec![json!({})], 2, None, "s-0: waiting for a control-plane node"),
             (obeyed(), vec![going.clone()], 2, None, "  50 % s-0: Uploading on m1"),
             (obeyed(), vec![good.clone(), going], 2, None, "s-1: Uploading"),
             (json!({}), vec![good.clone()], 2, Some(true), "s-0 is complete"),

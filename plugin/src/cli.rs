@@ -10,12 +10,12 @@ use jiff::{SignedDuration, Timestamp};
 use crate::failure::CommandFailure;
 
 /// Exit codes, as `--help` and the reference page tell them.
-pub const EXIT_CODES: &str = "Exit codes: 0 all is well, or what was asked for is done; 1 something is not well, \
-failed or was refused (a missing right is named); 2 the command line cannot be used.";
+pub const EXIT_CODES: &str = "Exit codes: 0 done, or healthy; 1 failed, refused, or not healthy (if a permission is \
+    missing, the error names it); 2 invalid command line.";
 
-/// Back up and restore the etcd of this cluster, and see whether all is well.
+/// Back up and restore this cluster's etcd, and check the health of its backups.
 ///
-/// Does what you may do yourself: it has no rights of its own, and names the one that is missing.
+/// The plugin uses your own permissions. If a permission is missing, the error names it.
 #[derive(Debug, Parser)]
 #[command(
     name = "kubectl-lifeboat",
@@ -36,13 +36,13 @@ pub struct PluginCli {
 /// How to reach the cluster, as kubectl has it.
 #[derive(Clone, Debug, Default, Args)]
 pub struct ConnectionArguments {
-    /// Namespace that Lifeboat is installed in; found out where it is not said.
+    /// Namespace of the Lifeboat installation. [default: detected]
     #[arg(short, long, global = true, help_heading = "Cluster")]
     pub namespace: Option<String>,
-    /// Context of the kubeconfig.
+    /// Name of the kubeconfig context to use.
     #[arg(long, global = true, help_heading = "Cluster")]
     pub context: Option<String>,
-    /// The kubeconfig, instead of `$KUBECONFIG` or `~/.kube/config`.
+    /// Path to the kubeconfig file, instead of `$KUBECONFIG` or `~/.kube/config`.
     #[arg(long, global = true, value_name = "FILE", help_heading = "Cluster")]
     pub kubeconfig: Option<PathBuf>,
 }
@@ -50,45 +50,53 @@ pub struct ConnectionArguments {
 /// What to do.
 #[derive(Debug, Subcommand)]
 pub enum PluginCommand {
-    /// Is all well, and if not, what is to be done? One screen.
+    /// Show a summary of Lifeboat's health, and how to fix any problems.
     Status(OutputArguments),
-    /// Back up now, by a schedule: also while it is suspended.
+    /// Run a schedule now, even if it is suspended.
     Backup(BackupNowArguments),
-    /// List backups, the newest first.
+    /// List backups, newest first.
     List(ListArguments),
-    /// Keep a backup for ever: no policy and no command deletes it.
+    /// Protect a backup from deletion, by retention or by any command, until you unpin it.
     Pin(PinBackupArguments),
-    /// Let the policy of its schedule decide upon a backup again.
+    /// Remove the pin from a backup, so that its schedule's retention applies again.
     Unpin {
         /// Name of the EtcdBackup.
         backup: String,
     },
-    /// Restore all masters from a backup, or make one member anew. Nothing happens before a plan is approved.
+    /// Restore etcd on all control-plane nodes, or repair one member. Nothing changes until you approve a plan.
     #[command(subcommand)]
     Restore(PluginRestoreCommand),
-    /// Serve a backup for reading: an agent runs an API server on a copy of it. Ends after an hour, or with Ctrl-C.
-    Open(OpenBackupArguments),
-    /// Show what was added, changed and deleted since a backup, until now or until another backup.
-    Diff(DiffArguments),
-    /// Take objects back out of a backup. Shows what it would do; --approve does it. What exists is left alone.
+    /// Browse a backup with kubectl: an agent runs a read-only API server on a copy of it.
     ///
-    /// Give -n for a whole namespace, KIND/NAME for single objects, or -l for those with labels. It pins the backup
-    /// first. Repeat the command to finish what was refused or had to wait. -o prints the values of Secrets, too.
+    /// The backup is closed when you press Ctrl-C, or after the time set with --for.
+    Open(OpenBackupArguments),
+    /// Show which objects were added, changed or deleted since a backup.
+    ///
+    /// Compares the backup with the running cluster, or with a second backup. An object that is shown as deleted exists
+    /// in the backup but not in the later state. To bring deleted objects back, use `kubectl lifeboat recover`.
+    Diff(DiffArguments),
+    /// Recover objects from a backup into the running cluster. Shows the plan; add --yes to apply it.
+    ///
+    /// Objects that were deleted since the backup come back. Existing objects are not overwritten unless you add
+    /// --replace. Select a whole namespace with -n, individual objects with KIND/NAME, or objects by label with -l.
+    ///
+    /// The backup is pinned first. If some objects were rejected or had to wait, run the command again. The output of
+    /// -o includes the values of Secrets.
     Recover(RecoverArguments),
-    /// Look at operator, agents, certificates, clocks, room, stores and your own rights; each finding with its cure.
+    /// Check the operator, agents, certificates, clocks, disk space, locations and your permissions, and suggest fixes.
     Doctor(OutputArguments),
-    /// Write a .tar.gz to attach to an issue: objects, events and logs of Lifeboat. Secrets are never read.
+    /// Collect Lifeboat's objects, events and logs in a .tar.gz file for a bug report. Secrets are never read.
     Report {
-        /// Where to; a file that exists is left alone. [default: lifeboat-report-TIME.tar.gz]
+        /// File to write. An existing file is not overwritten. [default: lifeboat-report-TIME.tar.gz]
         #[arg(short, long)]
         file: Option<PathBuf>,
     },
-    /// Print completion for a shell, such as `source <(kubectl-lifeboat completion bash)`.
+    /// Print a shell completion script. Example: `source <(kubectl-lifeboat completion bash)`.
     ///
-    /// That completes `kubectl-lifeboat`. For `kubectl lifeboat`, kubectl asks a program of another name; let it be
-    /// this one: `ln -s "$(command -v kubectl-lifeboat)" /usr/local/bin/kubectl_complete-lifeboat`
+    /// The script completes `kubectl-lifeboat`. To complete `kubectl lifeboat`, kubectl runs a binary with a different
+    /// name. Create it as a link: `ln -s "$(command -v kubectl-lifeboat)" /usr/local/bin/kubectl_complete-lifeboat`
     Completion {
-        /// Which shell.
+        /// Shell to print the script for.
         shell: Shell,
     },
 }
@@ -96,7 +104,7 @@ pub enum PluginCommand {
 /// How to show it.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct OutputArguments {
-    /// For programs, instead of the screen for people.
+    /// Print machine-readable output in this format.
     #[arg(short, long, value_name = "FORMAT")]
     pub output: Option<PluginOutputFormat>,
 }
@@ -113,9 +121,9 @@ pub enum PluginOutputFormat {
 /// Which schedule is to run.
 #[derive(Debug, Args)]
 pub struct BackupNowArguments {
-    /// Name of the EtcdBackupSchedule; may be left out where there is one only.
+    /// Name of the EtcdBackupSchedule. Optional if there is only one.
     pub schedule: Option<String>,
-    /// Show how far it is, and end when the backup is complete (0) or has failed (1).
+    /// Show progress, and wait until the backup is complete (exit code 0) or has failed (exit code 1).
     #[arg(short, long)]
     pub wait: bool,
 }
@@ -123,7 +131,7 @@ pub struct BackupNowArguments {
 /// Which backups are listed.
 #[derive(Debug, Args)]
 pub struct ListArguments {
-    /// Those of this schedule alone.
+    /// List only the backups of this schedule.
     pub schedule: Option<String>,
     /// How to show them.
     #[command(flatten)]
@@ -135,7 +143,7 @@ pub struct ListArguments {
 pub struct PinBackupArguments {
     /// Name of the EtcdBackup.
     pub backup: String,
-    /// Why, for whoever asks later.
+    /// Why the backup is pinned. The reason is shown in the list of backups.
     #[arg(short, long, value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub reason: String,
 }
@@ -143,31 +151,31 @@ pub struct PinBackupArguments {
 /// A restore, step by step.
 #[derive(Debug, Subcommand)]
 pub enum PluginRestoreCommand {
-    /// Ask for a restore and read its plan; or read the plan of one that was asked for. Nothing is touched.
+    /// Request a restore and show its plan, or show the plan of an existing restore. Does not start the restore.
     Plan(Box<PlanRestoreArguments>),
-    /// Approve a plan: the restore begins.
+    /// Approve a plan, which starts the restore.
     Approve {
         /// Name of the EtcdRestore.
         restore: String,
-        /// Code of the plan that you have read; a plan that changed since has another. Without it the plan is shown,
-        /// and you are asked.
+        /// Approval code of the plan that you reviewed. If the plan changes, its code changes too. Without this flag,
+        /// the command shows the plan and asks for confirmation.
         #[arg(long)]
         code: Option<String>,
     },
-    /// Follow a restore to its end, also while the API server is away.
+    /// Follow a restore until it finishes, even while the API server is down.
     Watch {
-        /// Name of the EtcdRestore; the newest where it is left out.
+        /// Name of the EtcdRestore. [default: the newest]
         restore: Option<String>,
     },
-    /// Call a restore off. Honoured until the masters have decided to go on with the restored data.
+    /// Cancel a restore. This has no effect if the nodes have already committed to the restored data.
     Cancel {
         /// Name of the EtcdRestore.
         restore: String,
     },
     /// Re-apply Lifeboat's schedules, locations and store credentials as they were before a restore.
     ///
-    /// Also deletes the schedules and locations that the restore brought back; their archives are kept. Reads the old
-    /// data on the control-plane nodes, so run it before `lifeboat restore cleanup`.
+    /// Also deletes the schedules and locations that the restore brought back; their backups are kept. The command
+    /// reads the old data on the control-plane nodes, so run it before `lifeboat restore cleanup`.
     Reapply {
         /// Name of the EtcdRestore.
         restore: String,
@@ -184,13 +192,13 @@ pub enum PluginRestoreCommand {
 pub struct UndoRestoreArguments {
     /// Name of the EtcdRestore to undo.
     pub restore: String,
-    /// A control-plane node that is destroyed, or will be wiped before it is powered on. May be given several times.
+    /// A control-plane node that is destroyed, or that you will wipe before you power it on. Can be repeated.
     #[arg(long, value_name = "NODE")]
     pub lost: Vec<String>,
-    /// File on every control-plane node with the age identity for the safety backup. [default: that of the restore]
+    /// File on every control-plane node with the age identity for the safety backup. [default: same as the restore]
     #[arg(long, value_name = "PATH", conflicts_with = "identity_secret")]
     pub identity_file: Option<String>,
-    /// Secret in Lifeboat's namespace with that identity, and the key in it.
+    /// Secret in Lifeboat's namespace that contains the age identity, and the key in that Secret.
     #[arg(long, value_name = "SECRET/KEY", value_parser = parse_secret_key)]
     pub identity_secret: Option<SecretKey>,
     /// Undo even if the encryption configuration cannot read the safety backup's Secrets or other objects.
@@ -203,42 +211,43 @@ pub struct UndoRestoreArguments {
 pub struct OpenBackupArguments {
     /// Name of the EtcdBackup.
     pub backup: String,
-    /// Close it after this time, such as 90m.
+    /// Close the backup after this duration, such as 90m.
     #[arg(long = "for", value_name = "TIME", default_value = "1h", value_parser = parse_lifetime)]
     pub lifetime: Duration,
-    /// File with the age identity that opens an encrypted backup; no disk of the cluster gets it.
+    /// File with the age identity that decrypts the backup. The identity is never written to a disk in the cluster.
     #[arg(long, value_name = "FILE")]
     pub identity: Option<PathBuf>,
-    /// The master that runs it; without it, one that does not lead etcd.
+    /// Control-plane node that opens the backup. [default: a node that is not the etcd leader]
     #[arg(long, value_name = "NODE")]
     pub master: Option<String>,
 }
 
 fn parse_lifetime(text: &str) -> Result<Duration, String> {
-    let parsed: SignedDuration = text.parse().map_err(|error: jiff::Error| error.to_string())?;
+    let parsed: SignedDuration =
+        text.parse().map_err(|_invalid: jiff::Error| "expected a duration such as 90m or 1h30m".to_owned())?;
     let lifetime = Duration::try_from(parsed).map_err(|error| error.to_string())?;
     let allowed = Duration::from_secs(60)..=Duration::from_secs(86_400);
-    allowed.contains(&lifetime).then_some(lifetime).ok_or_else(|| "say a minute at least, and a day at most".to_owned())
+    allowed.contains(&lifetime).then_some(lifetime).ok_or_else(|| "the duration must be between 1m and 24h".to_owned())
 }
 
 /// Which objects are meant, and in which backup.
 #[derive(Clone, Debug, Args)]
 pub struct ObjectSelection {
-    /// Name of the EtcdBackup, which is opened for this command. Without it, --opened.
+    /// Name of the EtcdBackup to open for this command. Required unless you use --opened.
     pub backup: Option<String>,
-    /// Single objects, such as secret/payment deploy/web.
+    /// Individual objects, such as secret/payment deploy/web.
     #[arg(value_name = "KIND/NAME")]
     pub objects: Vec<String>,
-    /// Kubeconfig of a backup that is open already.
+    /// Kubeconfig of a backup that is already open.
     #[arg(long, value_name = "KUBECONFIG", env = "LIFEBOAT_OPENED")]
     pub opened: Option<PathBuf>,
-    /// File with the age identity that opens an encrypted BACKUP; no disk of the cluster gets it.
+    /// File with the age identity that decrypts BACKUP. The identity is never written to a disk in the cluster.
     #[arg(long, value_name = "FILE")]
     pub identity: Option<PathBuf>,
-    /// Master that opens BACKUP. [default: one that does not lead]
+    /// Control-plane node that opens BACKUP. [default: a node that is not the etcd leader]
     #[arg(long, value_name = "NODE")]
     pub master: Option<String>,
-    /// Only objects with these labels, such as app=web.
+    /// Select only objects with these labels, such as app=web.
     #[arg(short = 'l', long)]
     pub selector: Option<String>,
     /// Namespace of the objects.
@@ -253,7 +262,7 @@ impl ObjectSelection {
         let (objects, backups): (Vec<String>, Vec<String>) = words.partition(|word| word.contains('/'));
         self.objects = objects;
         if self.selector.is_some() && !self.objects.is_empty() {
-            return Err(CommandFailure::Usage("say either KIND/NAME or --selector".to_owned()));
+            return Err(CommandFailure::Usage("specify either KIND/NAME or --selector, not both".to_owned()));
         }
         Ok(backups)
     }
@@ -265,14 +274,14 @@ pub struct DiffArguments {
     /// Which objects.
     #[command(flatten)]
     pub selection: ObjectSelection,
-    /// Kubeconfig of another backup that is open: what changed until then, instead of until now. Or name a second
-    /// BACKUP.
+    /// Kubeconfig of a second open backup to compare with, instead of the running cluster. You can also specify a
+    /// second BACKUP by name.
     #[arg(long, value_name = "KUBECONFIG")]
     pub with: Option<PathBuf>,
-    /// Compare their status, too.
+    /// Also compare the status of the objects.
     #[arg(long)]
     pub status: bool,
-    /// Show also what a controller makes of other objects, such as ReplicaSets and pods.
+    /// Also show objects that controllers create, such as ReplicaSets and pods.
     #[arg(long)]
     pub all: bool,
     /// How to show it.
@@ -286,13 +295,13 @@ pub struct RecoverArguments {
     /// Which objects.
     #[command(flatten)]
     pub selection: ObjectSelection,
-    /// Carry the plan out.
+    /// Apply the plan.
     #[arg(long, conflicts_with = "output")]
     pub approve: bool,
     /// Overwrite objects that exist and differ from the backup.
     #[arg(long)]
     pub replace: bool,
-    /// Bind claims to their old volumes again, where those still exist.
+    /// Bind PersistentVolumeClaims to their old volumes again, if those volumes still exist.
     #[arg(long)]
     pub bind_volumes: bool,
     /// Print the objects as they would be created, for Git or kubectl, instead of the plan.
@@ -309,7 +318,8 @@ pub struct SecretKey {
 
 fn parse_secret_key(text: &str) -> Result<SecretKey, String> {
     let parts = text.split_once('/').filter(|(name, key)| !name.is_empty() && !key.is_empty());
-    let (name, key) = parts.ok_or_else(|| "write the name of the Secret, a slash, and the key in it".to_owned())?;
+    let (name, key) = parts
+        .ok_or_else(|| "specify it as SECRET/KEY: the name of the Secret, and the key in that Secret".to_owned())?;
     Ok(SecretKey { name: name.to_owned(), key: key.to_owned() })
 }
 
@@ -317,37 +327,38 @@ fn parse_secret_key(text: &str) -> Result<SecretKey, String> {
 #[derive(Clone, Debug, Default, Args)]
 #[command(group = clap::ArgGroup::new("source").args(["from_backup", "from_schedule", "member"]))]
 pub struct PlanRestoreArguments {
-    /// Name of the EtcdRestore: one that exists, or how a new one is to be called.
+    /// Name of an existing EtcdRestore, or the name for the new one.
     #[arg(required_unless_present = "source")]
     pub restore: Option<String>,
-    /// All control-plane nodes from this backup: the name of its EtcdBackup, or its ID.
+    /// Restore all control-plane nodes from this backup: the name of its EtcdBackup, or its ID.
     #[arg(long, value_name = "BACKUP")]
     pub from_backup: Option<String>,
-    /// All masters from the newest good backup of this schedule.
+    /// Restore all control-plane nodes from the newest usable backup of this schedule.
     #[arg(long, value_name = "SCHEDULE")]
     pub from_schedule: Option<String>,
-    /// The newest that is no newer than this, such as 2026-11-23T08:00:00Z.
+    /// Use the newest backup that was taken at or before this time, such as 2026-11-23T08:00:00Z.
     #[arg(long, value_name = "TIME", requires = "from_schedule", conflicts_with_all = ["from_backup", "member"])]
     pub not_after: Option<Timestamp>,
-    /// One master's member, made anew from the others; no backup is needed.
+    /// Repair the etcd member on this node with the data of the other members. No backup is needed.
     #[arg(long, value_name = "NODE")]
     pub member: Option<String>,
-    /// A master that is destroyed, or will be wiped before it is powered on. May be given several times.
+    /// A control-plane node that is destroyed, or that you will wipe before you power it on. Can be repeated.
     #[arg(long, value_name = "NODE", requires = "source", conflicts_with = "member")]
     pub lost: Vec<String>,
-    /// Wait after the masters have decided, before any API server starts, for `lifeboat restore release` on each of
-    /// them.
+    /// Pause after the nodes have committed and before any API server starts. To continue, run
+    /// `lifeboat restore release` on each control-plane node.
     #[arg(long, requires = "source", conflicts_with = "member")]
     pub hold: bool,
-    /// File on every master with the age identity that opens an encrypted backup; the key never enters the cluster.
+    /// File on every control-plane node with the age identity that decrypts the backup. The key never enters the
+    /// cluster.
     #[arg(long, value_name = "PATH", requires = "source", conflicts_with_all = ["member", "identity_secret"])]
     pub identity_file: Option<String>,
-    /// Secret in Lifeboat's namespace with that identity, and the key in it.
+    /// Secret in Lifeboat's namespace that contains the age identity, and the key in that Secret.
     #[arg(long, value_name = "SECRET/KEY", requires = "source", conflicts_with = "member",
         value_parser = parse_secret_key)]
     pub identity_secret: Option<SecretKey>,
     /// Restore even if the encryption configuration cannot read the backup's Secrets or other objects. Also works for
-    /// an EtcdRestore that exists.
+    /// an existing EtcdRestore.
     #[arg(long, conflicts_with = "member")]
     pub allow_unreadable_data: bool,
     /// How to show the plan.

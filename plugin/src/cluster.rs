@@ -136,7 +136,7 @@ impl ClusterConnection {
     /// Makes an object.
     pub async fn create<K: Resource<DynamicType = ()>>(&self, object: Value) -> Result<(), CommandFailure> {
         let object: DynamicObject = serde_json::from_value(object)
-            .map_err(|error| CommandFailure::NotDone(format!("not an object: {error}")))?;
+            .map_err(|error| CommandFailure::NotDone(format!("not a valid Kubernetes object: {error}")))?;
         let parameters = PostParams { field_manager: Some(FIELD_MANAGER.to_owned()), ..PostParams::default() };
         asked(self.right::<K>("create"), self.api::<K>().create(&parameters, &object)).await.map(drop)
     }
@@ -212,7 +212,7 @@ async fn list(
     let listed = asked(right.clone(), retry_while_starting(|| api.list(&parameters))).await;
     listed.map(|list| list.items).map_err(|failure| match failure {
         CommandFailure::NotFound(_) => CommandFailure::NotFound(format!(
-            "Lifeboat is not installed: this cluster knows no {}.{}",
+            "Lifeboat is not installed: this cluster has no resource type {}.{}",
             right.resource, right.group
         )),
         other => other,
@@ -240,7 +240,7 @@ async fn asked<T>(right: AccessRight, request: impl Future<Output = kube::Result
 }
 
 fn silence_words() -> String {
-    format!("it has not answered within {} s", DEADLINE.as_secs())
+    format!("no response within {} s", DEADLINE.as_secs())
 }
 
 /// An object as this version reads it.
@@ -249,7 +249,7 @@ pub fn parse<K: Resource<DynamicType = ()> + DeserializeOwned>(object: DynamicOb
     object.try_parse().map_err(|error| {
         let kind = K::kind(&());
         CommandFailure::NotDone(format!(
-            "{kind} {name} is of another version of Lifeboat: use the plugin of that version ({error})"
+            "{kind} {name} was written by another version of Lifeboat: use the plugin of that version ({error})"
         ))
     })
 }

@@ -69,7 +69,7 @@ async fn route_of(kubeconfig: Kubeconfig, context: Option<String>) -> Result<Clu
 }
 
 fn unusable(error: &KubeconfigError) -> CommandFailure {
-    CommandFailure::NotDone(format!("no kubeconfig can be used: {}", with_causes(error)))
+    CommandFailure::NotDone(format!("cannot load the kubeconfig: {}", with_causes(error)))
 }
 
 impl ClusterRoute {
@@ -111,7 +111,7 @@ fn choose_proxy(named: Option<&str>, environment: &Matcher, server: &Uri) -> Res
             Ok(proxy)
         } else {
             // Not repeated: it may hold a password.
-            let words = "the proxy-url of the kubeconfig is none that begins with http://, https:// or socks5://";
+            let words = "the proxy-url in the kubeconfig must start with http://, https:// or socks5://";
             Err(CommandFailure::NotDone(words.to_owned()))
         };
     }

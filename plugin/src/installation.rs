@@ -30,8 +30,8 @@ pub async fn find_installation(client: &Client, context: &str) -> Result<Cluster
                 }
             }
             return Err(CommandFailure::NotDone(format!(
-                "{missing}; or make Lifeboat's namespace that of your context: `kubectl config \
-                 set-context --current --namespace=NAMESPACE`"
+                "{missing}. Alternatively, set Lifeboat's namespace in your context: `kubectl config set-context \
+                 --current --namespace=NAMESPACE`"
             )));
         }
         Err(other) => return Err(other),
@@ -52,14 +52,15 @@ fn choose(found: &BTreeSet<String>) -> Result<String, CommandFailure> {
     match (names.next(), names.next()) {
         (Some(only), None) => Ok(only.clone()),
         (None, _) => Err(CommandFailure::NotFound(
-            "neither agents nor an operator of Lifeboat are found in any namespace: say with -n where it is installed"
-                .to_owned(),
+            "no Lifeboat agent or operator was found in any namespace: specify the namespace of the installation with \
+             -n"
+            .to_owned(),
         )),
         (Some(_), Some(_)) => {
             let all: Vec<&str> = found.iter().map(String::as_str).collect();
             Err(CommandFailure::Usage(format!(
-                "Lifeboat is installed in several namespaces ({}): choose one with -n, or by the namespace of your \
-                 context",
+                "Lifeboat is installed in several namespaces ({}): choose one with -n, or set it as the namespace of \
+                 your context",
                 all.join(", ")
             )))
         }

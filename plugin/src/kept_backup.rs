@@ -26,7 +26,11 @@ pub async fn keep_opened_backup(connection: &ConnectionArguments, opened: &Kubec
         return announce(Err(missing("it was opened from a file, or the context in its kubeconfig was renamed")));
     };
     let pinned = pin_backups(connection, |backup| is_of_archive(backup, &id)).await;
-    announce(pinned.and_then(|names| names.ok_or_else(|| missing(&format!("this cluster has no EtcdBackup of {id}")))));
+    announce(
+        pinned.and_then(|names| {
+            names.ok_or_else(|| missing(&format!("this cluster has no EtcdBackup with the ID {id}")))
+        }),
+    );
 }
 
 /// At once, and not with the answer: the pin stays if the command fails later.
@@ -34,7 +38,8 @@ fn announce(pinned: Result<Vec<String>, CommandFailure>) {
     match pinned {
         Ok(names) => names.iter().for_each(|name| {
             notice(&format!(
-                "{name} is pinned now, so no schedule deletes it. Afterwards: kubectl lifeboat unpin {name}"
+                "{name} is now pinned, so retention does not delete it. When you are done: kubectl lifeboat backup \
+                 unpin {name}"
             ));
         }),
         Err(failure) => notice(&format!("The backup was not pinned, so its schedule may delete it: {failure}")),

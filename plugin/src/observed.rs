@@ -100,13 +100,13 @@ pub async fn fetch_details(cluster: &ClusterConnection) -> InstallationDetails {
     );
     let mut rights = Vec::new();
     for (purpose, verb, resource, group) in [
-        ("see backups", "list", "etcdbackups", GROUP),
-        ("back up now", "patch", "etcdbackupschedules", GROUP),
+        ("list backups", "list", "etcdbackups", GROUP),
+        ("run schedules", "patch", "etcdbackupschedules", GROUP),
         ("pin backups", "patch", "etcdbackups", GROUP),
-        ("ask for restores", "create", "etcdrestores", GROUP),
+        ("request restores", "create", "etcdrestores", GROUP),
         ("approve restores", "approve", "etcdrestores", GROUP),
         ("open backups", "open", "etcdbackups", GROUP),
-        ("put logs into a report", "get", "pods/log", ""),
+        ("include logs in a report", "get", "pods/log", ""),
     ] {
         let namespace = Some(cluster.namespace.clone());
         let right = AccessRight { verb, resource: resource.to_owned(), group: group.to_owned(), namespace };

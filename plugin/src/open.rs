@@ -19,15 +19,15 @@ pub async fn run_open(
     let options = OpeningOptions { identity: identity.clone(), close_after: *lifetime, master: master.clone() };
     let mut access = BackupAccess::open(connection, backup, &options).await?;
     let unwritten =
-        |error: &dyn std::fmt::Display| CommandFailure::NotDone(format!("the kubeconfig cannot be written: {error}"));
+        |error: &dyn std::fmt::Display| CommandFailure::NotDone(format!("cannot write the kubeconfig: {error}"));
     // Readable by this person alone, and gone with this process.
     let mut file = tempfile::Builder::new().prefix("opened-").suffix(".yaml").tempfile().map_err(|e| unwritten(&e))?;
     let text = serde_norway::to_string(&access.kubeconfig).map_err(|error| unwritten(&error))?;
     file.write_all(text.as_bytes()).map_err(|error| unwritten(&error))?;
     let words = format!(
-        "{backup} is open for reading until {end:.0}; Ctrl-C closes it. It shows every Secret of the cluster. In \
-         another terminal:\n\n  export LIFEBOAT_OPENED={path}\n  kubectl --kubeconfig $LIFEBOAT_OPENED get \
-         namespaces\n\n",
+        "{backup} is open read-only until {end:.0}; press Ctrl-C to close it. It gives access to every Secret in the \
+         backup. In another terminal, run:\n\n  export LIFEBOAT_OPENED={path}\n  kubectl --kubeconfig $LIFEBOAT_OPENED \
+         get namespaces\n\n",
         end = Timestamp::now() + *lifetime,
         path = file.path().display(),
     );
@@ -36,7 +36,7 @@ pub async fn run_open(
         ended = access.closed() => ended?,
         _ = tokio::signal::ctrl_c() => {}
     }
-    Ok(CommandAnswer::well("The backup is closed, and nothing is left of the copy.\n".to_owned()))
+    Ok(CommandAnswer::well("The backup is closed, and its temporary copy is removed.\n".to_owned()))
 }
 
 /// Each line as it is safe on a terminal.

@@ -42,7 +42,8 @@ impl OpenedBackups {
         let names = selection.take_backups()?;
         if names.len() + usize::from(with.is_some()) > 2 {
             return Err(CommandFailure::Usage(format!(
-                "two backups at most can be compared; write objects as KIND/NAME: {}",
+                "at most two backups can be compared; specify objects as KIND/NAME. These arguments were read as \
+                 backups: {}",
                 names.join(" ")
             )));
         }
@@ -53,14 +54,15 @@ impl OpenedBackups {
         }
         if ways.is_empty() {
             let opened = selection.opened.as_deref().ok_or_else(|| {
-                let words = "say which backup: its name, as `kubectl lifeboat list` has it, or --opened KUBECONFIG";
+                let words =
+                    "specify a backup: either its name from `kubectl lifeboat backup list`, or --opened KUBECONFIG";
                 CommandFailure::Usage(words.to_owned())
             })?;
             ways.push(read_opened(opened)?);
         }
         ways.extend(with.map(read_opened).transpose()?);
         let mut ways = ways.into_iter();
-        let first = ways.next().ok_or_else(|| CommandFailure::Usage("no backup".to_owned()))?;
+        let first = ways.next().ok_or_else(|| CommandFailure::Usage("no backup was specified".to_owned()))?;
         Ok(Self { first, second: ways.next(), _accesses: accesses })
     }
 
@@ -91,7 +93,7 @@ impl OpenedBackups {
 fn read_opened(path: &Path) -> Result<Kubeconfig, CommandFailure> {
     Kubeconfig::read_from(path).map_err(|error| {
         CommandFailure::NotDone(format!(
-            "{} is not the kubeconfig of an open backup: open it again, or name the backup ({})",
+            "{} is not the kubeconfig of an open backup: open the backup again, or specify it by name ({})",
             path.display(),
             with_causes(&error)
         ))

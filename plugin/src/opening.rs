@@ -85,7 +85,7 @@ impl BackupAccess {
         let line = serde_json::to_string(&request).map_err(|error| CommandFailure::NotDone(error.to_string()))? + "\n";
         agent.write_all(line.as_bytes()).await.map_err(|error| lost(&error.to_string()))?;
         let mut progress = ProgressPrinter::new();
-        progress.show(&ProgressMoment::of(format!("{} opens {backup}", master.node)));
+        progress.show(&ProgressMoment::of(format!("the agent on {} is opening {backup}", master.node)));
         let answered = await_open(&mut agent).await;
         progress.clear();
         // Used up. Whoever brought the object back one day could not write it with another person's permit; where it
@@ -114,7 +114,7 @@ async fn await_open(agent: &mut BufReader<Box<dyn AgentStream>>) -> Result<(Valu
             Some(OpeningAnswer::Waiting) => {}
             Some(OpeningAnswer::Open { kubeconfig, port }) => return Ok((kubeconfig, port)),
             Some(OpeningAnswer::Refused { message }) => return Err(CommandFailure::NotDone(message)),
-            None => return Err(lost("it closed without an answer")),
+            None => return Err(lost("closed without a response")),
         }
     }
 }
@@ -123,10 +123,10 @@ async fn await_open(agent: &mut BufReader<Box<dyn AgentStream>>) -> Result<(Valu
 async fn next_answer(agent: &mut BufReader<Box<dyn AgentStream>>) -> Result<Option<OpeningAnswer>, CommandFailure> {
     let mut line = String::new();
     let read = timeout(SILENCE, agent.read_line(&mut line)).await;
-    match read.map_err(|_elapsed| lost("no answer for a minute"))? {
+    match read.map_err(|_elapsed| lost("no response for one minute"))? {
         Ok(0) => Ok(None),
         Ok(_) => serde_json::from_str(&line).map(Some).map_err(|error| {
-            CommandFailure::NotDone(format!("the agent is of another version of Lifeboat than this program: {error}"))
+            CommandFailure::NotDone(format!("the agent runs a different version of Lifeboat than this plugin: {error}"))
         }),
         Err(error) => Err(lost(&error.to_string())),
     }
@@ -138,7 +138,7 @@ fn lost(why: &str) -> CommandFailure {
 
 fn read_identity(file: &Path) -> Result<String, CommandFailure> {
     std::fs::read_to_string(file)
-        .map_err(|error| CommandFailure::Usage(format!("the identity {} cannot be read: {error}", file.display())))
+        .map_err(|error| CommandFailure::Usage(format!("cannot read the identity file {}: {error}", file.display())))
 }
 
 /// A master whose agent opens backups; rather one that does not lead, which has more to do.
@@ -155,8 +155,9 @@ fn choose_master(members: &[EtcdMember], wanted: Option<&str>) -> Result<Opening
     master.ok_or_else(|| {
         let who = wanted.map_or("no agent".to_owned(), |name| format!("no agent on {name}"));
         CommandFailure::NotDone(format!(
-            "{who} may open backups: set agent.restore.enabled in the chart's values, and upgrade agents and CRDs that \
-             are older than this program; or run `lifeboat backup open` on a master, and use --opened here"
+            "{who} can open backups: set agent.restore.enabled in the chart's values, and upgrade the agents and CRDs \
+             if they are older than this plugin. Alternatively, run `lifeboat backup open` on a control-plane node, \
+             and use --opened here"
         ))
     })
 }
@@ -170,8 +171,9 @@ pub async fn agent_on(cluster: &ClusterConnection, node: &str) -> Result<String,
         runs && is_here && pod.metadata.deletion_timestamp.is_none()
     };
     let found = pods.iter().find(is_there).map(ResourceExt::name_any);
-    found
-        .ok_or_else(|| CommandFailure::NotFound(format!("no agent's pod runs on {node}: choose another with --master")))
+    found.ok_or_else(|| {
+        CommandFailure::NotFound(format!("no agent pod is running on {node}: choose another node with --node"))
+    })
 }
 
 /// The way in that the master has, with the port of this machine. Certificates alone are taken over: a kubeconfig can
@@ -186,7 +188,7 @@ fn from_here(there: &Value, port: u16) -> Result<Kubeconfig, CommandFailure> {
         "users": [{"name": name, "user": {"client-certificate-data": user["client-certificate-data"],
             "client-key-data": user["client-key-data"]}}]});
     serde_json::from_value(here)
-        .map_err(|error| CommandFailure::NotDone(format!("the agent sent a kubeconfig that cannot be used: {error}")))
+        .map_err(|error| CommandFailure::NotDone(format!("the agent sent an invalid kubeconfig: {error}")))
 }
 
 #[cfg(test)]
@@ -207,7 +209,7 @@ mod tests {
         let chosen = |wanted| choose_master(&members, wanted).map(|master| (master.node, master.port));
         assert_eq!(chosen(None), Ok(("m3".to_owned(), 3)));
         assert_eq!(chosen(Some("m1")), Ok(("m1".to_owned(), 1)));
-        assert!(chosen(Some("m2")).unwrap_err().to_string().contains("on m2 may open backups"));
+        assert!(chosen(Some("m2")).unwrap_err().to_string().contains("on m2 can open backups"));
         assert!(choose_master(&members[1..2], None).unwrap_err().to_string().contains("agent.restore.enabled"));
     }
 

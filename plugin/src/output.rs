@@ -44,7 +44,7 @@ pub fn document(format: PluginOutputFormat, value: &impl Serialize) -> Result<St
             written => written.map_err(|error| error.to_string()),
         },
     };
-    written.map_err(|error| CommandFailure::NotDone(format!("cannot write it as {format:?}: {error}")))
+    written.map_err(|error| CommandFailure::NotDone(format!("cannot format the output as {format:?}: {error}")))
 }
 
 /// An object as kubectl shows it: without the list of who wrote which field.

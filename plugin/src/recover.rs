@@ -27,8 +27,8 @@ pub async fn run_recover(
     let names_objects = selection.backup.iter().chain(&selection.objects).any(|word| word.contains('/'));
     if !names_objects && selection.selector.is_none() && connection.namespace.is_none() {
         return Err(CommandFailure::Usage(
-            "say what is to come back: -n NAMESPACE for a namespace, KIND/NAME for single objects, or -l for those \
-             with labels"
+            "specify what to recover: -n NAMESPACE for a whole namespace, KIND/NAME for individual objects, or -l \
+             SELECTOR for objects with certain labels"
                 .to_owned(),
         ));
     }
@@ -53,7 +53,8 @@ pub async fn run_recover(
     }
     if !is_meant {
         return Err(CommandFailure::Usage(
-            "the backup is of another cluster than your current context: if you mean that, name it with --context"
+            "the backup is from a different cluster than your current context: if this is intended, specify the target \
+             cluster with --context"
                 .to_owned(),
         ));
     }
@@ -77,7 +78,8 @@ async fn pin_and_open(
         [] => {}
         [name] => keep_named_backup(connection, name).await,
         [_, second, ..] => {
-            let words = format!("{second}: name one backup, and write objects as KIND/NAME, such as secret/payment");
+            let words =
+                format!("{second}: specify only one backup, and specify objects as KIND/NAME, such as secret/payment");
             return Err(CommandFailure::Usage(words));
         }
     }
@@ -95,12 +97,16 @@ const fn is_printed(step: &RecoveryStep) -> bool {
 /// What the printed objects do not tell.
 fn printing_caveats(plan: &RecoveryPlan, mut remarks: Vec<String>) -> String {
     for step in plan.steps.iter().filter(|step| !is_printed(step)) {
-        let lacks = if step.action == RecoveryAction::Release { "goes back to its claim" } else { "gets its owners" };
-        remarks.push(format!("{} {lacks} only when you repeat this with --approve instead of -o", step.identity));
+        let lacks = if step.action == RecoveryAction::Release {
+            "is bound to its claim again"
+        } else {
+            "gets its owner references back"
+        };
+        remarks.push(format!("{} {lacks} only if you run this command with --yes instead of -o", step.identity));
     }
     let printed = plan.steps.iter().filter(|step| is_printed(step));
     if printed.clone().any(|step| step.identity.kind.is("", "Secret")) {
-        remarks.push("the output holds the values of Secrets: do not commit it as it is".to_owned());
+        remarks.push("the output contains the values of Secrets: do not commit it as it is".to_owned());
     }
     let mut screen = ScreenText::new(usize::MAX);
     write_caveats(&mut screen, printed, plan, &remarks);
@@ -111,18 +117,21 @@ fn ending(plan: &RecoveryPlan) -> &'static str {
     let is_quiet = plan.notes.is_empty() && plan.existing.iter().all(|(_, differs)| !differs);
     match (plan.steps.is_empty(), plan.held.is_empty()) {
         (true, true) if is_quiet => "\nThere is nothing to do.\n",
-        (true, true) => "\nThere is nothing to do, except for what is said above.\n",
-        (true, false) => "\nNothing can be done yet. Once the deletion has ended, type the same command again.\n",
-        (false, _) => "\nThis is only the plan. To carry it out, type the same command with --approve.\n",
+        (true, true) => "\nThere is nothing to do, but review the notes above.\n",
+        (true, false) => {
+            "\nNothing can be recovered yet. Wait until the deletion has finished, then run the same command again.\n"
+        }
+        (false, _) => "\nNothing was recovered yet. To apply this plan, run the same command with --yes.\n",
     }
 }
 
 fn answer(outcome: &RecoveryOutcome, plan: &RecoveryPlan, remarks: &[String], width: usize) -> CommandAnswer {
     let (mut screen, done) = (outcome.screen(plan, remarks, width), outcome.recovered);
     let is_well = outcome.failures.is_empty() && plan.held.is_empty();
-    let rest = if is_well { "" } else { " For the rest, mend what is said above, and type the same command again." };
-    let count = if done == 1 { "1 object is".to_owned() } else { format!("{done} objects are") };
-    screen.paragraph(&format!("{count} now as in the backup.{rest}"));
+    let rest =
+        if is_well { "" } else { " To recover the rest, fix the problems above and run the same command again." };
+    let count = if done == 1 { "1 object was".to_owned() } else { format!("{done} objects were") };
+    screen.paragraph(&format!("{count} recovered from the backup.{rest}"));
     CommandAnswer { text: screen.into_text(), is_well }
 }
 
@@ -152,6 +161,9 @@ mod tests {
         for words in ["EMPTY; without its owner", "leave    Service a", "left out Job a", "wait     Toy a"] {
             assert!(done.contains(words) && beside.contains(words), "{words}: {done}{beside}");
         }
-        assert!(beside.contains("values of Secrets") && beside.contains("a goes back to its claim only"), "{beside}");
+        assert!(
+            beside.contains("values of Secrets") && beside.contains("a is bound to its claim again only"),
+            "{beside}"
+        );
     }
 }

@@ -14,15 +14,14 @@ const HEAD: &str = "\
 <!-- Generated from plugin/src/cli.rs by `make gen`. Do not edit. -->
 # kubectl lifeboat
 
-A small program for your own machine (Linux, macOS, Windows). It reads and writes Lifeboat's objects with your \
-rights, as you would
-by kubectl; operator and agents do the work. Put `kubectl-lifeboat` into a directory of your `PATH`, \
-and kubectl finds it.
+A kubectl plugin for your own machine (Linux, macOS, Windows). It reads and writes Lifeboat's objects with your own
+permissions; the operator and the agents perform the work. To install it, put `kubectl-lifeboat` into a directory in
+your `PATH`.
 
 ```console
 $ kubectl lifeboat status
-$ kubectl lifeboat backup daily --wait
-$ kubectl lifeboat restore plan --from-schedule daily
+$ kubectl lifeboat schedule run daily --wait
+$ kubectl lifeboat restore plan latest --schedule daily
 ```
 ";
 
@@ -30,7 +29,7 @@ fn page() -> String {
     let mut root = PluginCli::command();
     root.build();
     let mut page = format!(
-        "{HEAD}\n{EXIT_CODES}\n\n## For every command\n\n{}",
+        "{HEAD}\n{EXIT_CODES}\n\n## Global flags\n\n{}",
         table(root.get_arguments().filter(|a| a.is_global_set()))
     );
     for command in root.get_subcommands().filter(|command| command.get_name() != "help") {

@@ -46,8 +46,11 @@ struct ReportContent {
 
 impl ReportContent {
     fn new() -> Result<Self, CommandFailure> {
-        let redaction = CredentialRedaction::new()
-            .map_err(|error| CommandFailure::NotDone(format!("no report without redaction: {error}")))?;
+        let redaction = CredentialRedaction::new().map_err(|error| {
+            CommandFailure::NotDone(format!(
+                "cannot create the report, because credentials cannot be redacted: {error}"
+            ))
+        })?;
         Ok(Self { redaction, files: Vec::new(), missing: Vec::new() })
     }
 
@@ -88,8 +91,8 @@ pub async fn run_report(cluster: &ClusterConnection, file: Option<&Path>) -> Res
     let failed = |error: std::io::Error| CommandFailure::NotDone(format!("cannot write {}: {error}", file.display()));
     write_bundle(&file, &format!("lifeboat-report-{stamp}"), &parts.files, now).map_err(failed)?;
     let mut text = format!(
-        "{} is written. Secrets were not read, and credentials are taken out; names of nodes, buckets and addresses \
-         are in it: look it through before you attach it.\n",
+        "Wrote {}. Secrets were not read, and credentials were redacted. The report still contains node names, bucket \
+         names and addresses: review it before you share it.\n",
         file.display()
     );
     for missing in &parts.missing {

@@ -79,7 +79,7 @@ fn plan_state(restore: &EtcdRestore) -> PlanState {
         _ if !is_seen => PlanState::Unseen,
         Some(Reason::AwaitingApproval | Reason::Running | Reason::Restored) => PlanState::Readable(true),
         Some(Reason::PlanRefused) if has_overridden_blocker(restore) => {
-            PlanState::Awaited("the plan is being made again".into())
+            PlanState::Awaited("the plan is being updated".into())
         }
         Some(Reason::PlanRefused) => PlanState::Readable(false),
         _ if has_ended(restore) || is_true(restore, ConditionType::Stalled) => PlanState::Stuck(words.to_owned()),
@@ -128,15 +128,16 @@ async fn wait_for_plan(cluster: &ClusterConnection, name: &str) -> Result<(Dynam
         match plan_state(&parse(object.clone())?) {
             PlanState::Unseen if begun.elapsed() > PATIENCE => {
                 progress.clear();
-                let words = "nobody has looked at it yet: does an operator run? kubectl lifeboat doctor looks";
-                return Err(CommandFailure::NotDone(format!("there is no plan of restore {name}: {words}")));
+                let words = "the operator has not processed it yet. Run `kubectl lifeboat doctor` to check that the \
+                             operator is running";
+                return Err(CommandFailure::NotDone(format!("restore {name} has no plan: {words}")));
             }
-            PlanState::Unseen => progress.show(&ProgressMoment::of(format!("{name}: waits for the operator"))),
+            PlanState::Unseen => progress.show(&ProgressMoment::of(format!("{name}: waiting for the operator"))),
             PlanState::Awaited(words) => progress.show(&ProgressMoment::of(format!("{name}: {words}"))),
             PlanState::Readable(is_good) => break (object, is_good),
             PlanState::Stuck(words) => {
                 progress.clear();
-                return Err(CommandFailure::NotDone(format!("there is no plan of restore {name}: {words}")));
+                return Err(CommandFailure::NotDone(format!("restore {name} has no plan: {words}")));
             }
         }
         tokio::time::sleep(PAUSE).await;
@@ -174,8 +175,8 @@ async fn run_approve(
         Some(read) if read == code => {}
         Some(_) => {
             return Err(CommandFailure::NotDone(format!(
-                "the plan of restore {name} is not the one that you have read; read it again: kubectl lifeboat \
-                 restore plan {name}"
+                "the code does not match the current plan of restore {name}, which may have changed. Review the plan \
+                 again: kubectl lifeboat restore plan {name}"
             )));
         }
         None => confirm(name, &plan_screen(&restore, cluster.time().await?, width))?,
@@ -190,10 +191,13 @@ async fn run_approve(
 /// Shows the plan, and has the person type its name.
 fn confirm(name: &str, plan: &str) -> Result<(), CommandFailure> {
     if !std::io::stdin().is_terminal() {
-        let words = format!("say with --code which plan is approved: kubectl lifeboat restore plan {name} shows it");
+        let words = format!(
+            "specify the plan to approve with --code: `kubectl lifeboat restore plan {name}` shows the plan and its \
+             code"
+        );
         return Err(CommandFailure::Usage(words));
     }
-    let gone = |error: std::io::Error| CommandFailure::NotDone(format!("cannot ask: {error}"));
+    let gone = |error: std::io::Error| CommandFailure::NotDone(format!("cannot ask for confirmation: {error}"));
     let mut err = std::io::stderr();
     write!(err, "{plan}\nTo approve this plan, type the name of the restore ({name}): ").map_err(gone)?;
     err.flush().map_err(gone)?;
@@ -210,12 +214,12 @@ async fn run_cancel(cluster: &ClusterConnection, name: &str) -> Result<CommandAn
     let restore: EtcdRestore = cluster.get_as(name).await?;
     if has_ended(&restore) {
         let words = ready_words(&restore).map(|(_, words)| words.to_owned()).unwrap_or_default();
-        return Err(CommandFailure::NotDone(format!("restore {name} is over already: {words}")));
+        return Err(CommandFailure::NotDone(format!("restore {name} has already finished: {words}")));
     }
     cluster.patch::<EtcdRestore>(name, json!({"spec": {"cancel": true}})).await?;
     Ok(CommandAnswer::well(format!(
-        "Restore {name} is to be called off, which holds until its masters have decided. How it ends: kubectl \
-         lifeboat restore watch {name}\n"
+        "Cancellation of restore {name} requested. It has no effect if the nodes have already committed. To see the \
+         outcome: kubectl lifeboat restore watch {name}\n"
     )))
 }
 

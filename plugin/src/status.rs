@@ -63,10 +63,10 @@ fn health<'o>(observed: &'o ObservedInstallation, checks: &'o [HealthCheck]) -> 
 fn headline(observed: &ObservedInstallation, checks: &[HealthCheck]) -> String {
     let wrong = checks.iter().filter(|check| check.verdict == CheckResult::NotWell).count();
     let words = match wrong {
-        0 if is_well(checks) => "all is well.".to_owned(),
-        0 => "nothing wrong is seen, but not everything can be seen.".to_owned(),
-        1 => "NOT WELL, one thing is to be done.".to_owned(),
-        more => format!("NOT WELL, {more} things are to be done."),
+        0 if is_well(checks) => "healthy.".to_owned(),
+        0 => "no problems found, but some checks could not be run.".to_owned(),
+        1 => "NOT HEALTHY, 1 problem found.".to_owned(),
+        more => format!("NOT HEALTHY, {more} problems found."),
     };
     format!("Lifeboat in namespace {}: {words}", observed.namespace)
 }
@@ -96,7 +96,7 @@ pub fn doctor_screen(observed: &ObservedInstallation, checks: &[HealthCheck], wi
     for check in checks {
         if shown != Some(check.area) {
             screen.gap();
-            screen.paragraph(&format!("{:?}", check.area));
+            screen.paragraph(heading(check.area));
             shown = Some(check.area);
         }
         show(&mut screen, check, "  ");
@@ -104,11 +104,29 @@ pub fn doctor_screen(observed: &ObservedInstallation, checks: &[HealthCheck], wi
     screen.into_text()
 }
 
+/// The names of the areas in JSON stay as they are, because scripts compare them.
+const fn heading(area: CheckArea) -> &'static str {
+    match area {
+        CheckArea::Operator => "Operator",
+        CheckArea::Agents => "Agents",
+        CheckArea::Etcd => "etcd",
+        CheckArea::Certificates => "Certificates",
+        CheckArea::Clocks => "Clocks",
+        CheckArea::Room => "Disk space and quota",
+        CheckArea::Schedules => "Schedules",
+        CheckArea::Stores => "Locations",
+        CheckArea::Backups => "Backups",
+        CheckArea::Restores => "Restores",
+        CheckArea::Cluster => "Cluster",
+        CheckArea::Rights => "Permissions",
+    }
+}
+
 fn show(screen: &mut ScreenText, check: &HealthCheck, indent: &str) {
     let mark = match check.verdict {
         CheckResult::Well => "ok    ",
         CheckResult::Notice => "note  ",
-        CheckResult::NotWell => "WRONG ",
+        CheckResult::NotWell => "ERROR ",
         CheckResult::Unknown => "?     ",
     };
     screen.item(&format!("{indent}{mark}"), &check.finding);
@@ -122,7 +140,7 @@ fn figures(screen: &mut ScreenText, observed: &ObservedInstallation) {
     let now = observed.now;
     let rows = rows(&observed.schedules, |schedule| schedule_row(schedule, now));
     if !rows.is_empty() {
-        screen.table(["SCHEDULE", "LAST GOOD", "NEXT", "KEPT", "READY"], &rows);
+        screen.table(["SCHEDULE", "LAST SUCCESS", "NEXT", "KEPT", "READY"], &rows);
         screen.gap();
     }
     let rows = self::rows(&observed.locations, |location| location_row(location, &observed.backups));
@@ -132,7 +150,7 @@ fn figures(screen: &mut ScreenText, observed: &ObservedInstallation) {
     }
     let rows = self::rows(&observed.members, member_row);
     if !rows.is_empty() {
-        screen.table(["MASTER", "ETCD", "ROLE", "DATABASE", "READY"], &rows);
+        screen.table(["NODE", "ETCD", "ROLE", "DATABASE", "READY"], &rows);
         screen.gap();
     }
 }
@@ -207,16 +225,16 @@ mod tests {
         assert_eq!(
             screen,
             "\
-Lifeboat in namespace lifeboat: all is well.
+Lifeboat in namespace lifeboat: healthy.
 
-SCHEDULE   LAST GOOD   NEXT                   KEPT   READY
-nightly    5h59m ago   2026-11-24T18:00:00Z   -      True
+SCHEDULE   LAST SUCCESS   NEXT                   KEPT   READY
+nightly    5h59m ago      2026-11-24T18:00:00Z   -      True
 
 LOCATION   STORE   BACKUPS   SIZE   READY
 offsite    -       1         0      True
 
-MASTER   ETCD   ROLE   DATABASE   READY
-m1       -      -      -          True
+NODE   ETCD   ROLE   DATABASE   READY
+m1     -      -      -          True
 "
         );
     }
@@ -231,11 +249,11 @@ m1       -      -      -          True
         let checks = examine(&observed);
         let screen = status_screen(&observed, &checks, 100);
         let at = |words: &str| screen.find(words).unwrap_or_else(|| panic!("{words}: {screen}"));
-        assert!(at("NOT WELL, one thing") < at("WRONG nothing is backed up"));
-        assert!(at("-> make an EtcdBackupSchedule") < at("?     missing right: list etcdbackups"));
-        assert!(at("?     missing right") < at("LOCATION"));
+        assert!(at("NOT HEALTHY, 1 problem") < at("ERROR no backups are created"));
+        assert!(at("-> create an EtcdBackupSchedule") < at("?     missing permission: list etcdbackups"));
+        assert!(at("?     missing permission") < at("LOCATION"));
         let doctor = doctor_screen(&observed, &checks, 100);
-        assert!(doctor.contains("\nCertificates\n  ok    no certificate"), "{doctor}");
+        assert!(doctor.contains("\nCertificates\n  ok    no etcd client certificate"), "{doctor}");
     }
 
     #[test]

@@ -45,7 +45,8 @@ pub struct ClusterProbe {
 /// A client for the API server at one address, with the credentials and the CA of `config`.
 pub fn client_at(config: &Config, address: SocketAddr) -> Result<Client, Unobserved> {
     let mut config = config.clone();
-    config.cluster_url = format!("https://{address}").parse().map_err(|_| denied(format!("{address} is no URL")))?;
+    config.cluster_url =
+        format!("https://{address}").parse().map_err(|_| denied(format!("{address} is not a valid URL")))?;
     config.tls_server_name = Some(SERVICE_NAME.to_owned());
     Client::try_from(config).map_err(|error| denied(with_causes(&error)))
 }

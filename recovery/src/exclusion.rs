@@ -57,14 +57,14 @@ impl std::fmt::Display for ExclusionReason {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
             Self::OfTheMoment => "it describes the running cluster, and is out of date",
-            Self::OfLifeboat => "Lifeboat finds its backups by itself, and old restores must not run again",
-            Self::Deleted => "it was being deleted when the backup was made",
-            Self::Ended => "it had ended, and would run again",
+            Self::OfLifeboat => "Lifeboat discovers its backups automatically, and old restores must not run again",
+            Self::Deleted => "it was already being deleted when the backup was taken",
+            Self::Ended => "it had already finished, and would run again",
             Self::Token => "its token is no longer valid; create a new one",
             Self::StaticPod => "it is a static pod, which its kubelet creates",
             Self::Always => "Kubernetes creates it in every namespace",
             Self::Immutable => "it exists, and differs in fields that cannot be replaced; delete it first",
-            Self::MadeBy(owner) => return write!(f, "{owner} makes it"),
+            Self::MadeBy(owner) => return write!(f, "{owner} creates it"),
         })
     }
 }
@@ -155,7 +155,7 @@ mod tests {
     fn the_copys_own_ca_stays_away_even_if_it_is_named() {
         let metadata = serde_json::json!({"namespace": "kube-system", "name": "extension-apiserver-authentication"});
         let object = serde_json::json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
-        assert_eq!(exclusion_of(&object, true).unwrap().to_string(), "the API server makes it");
+        assert_eq!(exclusion_of(&object, true).unwrap().to_string(), "the API server creates it");
     }
 
     #[test]

@@ -108,7 +108,9 @@ impl RecoveryRun<'_> {
         match written.map_err(|error| CommandFailure::of_request(&error, right)) {
             Ok(written) => self.living.extend(written.map(|object| (identity.clone(), object))),
             Err(CommandFailure::NotFound(words)) if self.clusters.living.served(&kind.kind).is_none() => {
-                let words = format!("the cluster lacks its kind: recover its CustomResourceDefinition first ({words})");
+                let words = format!(
+                    "its kind does not exist in the cluster: recover its CustomResourceDefinition first ({words})"
+                );
                 return Err(CommandFailure::NotFound(words));
             }
             Err(failure) => return Err(failure),
@@ -151,7 +153,9 @@ impl RecoveryRun<'_> {
                 && (step.action != RecoveryAction::Replace || comparable(now, false) == comparable(known, false))
         };
         let now = self.clusters.living.read_object(kind, &step.identity).await?.filter(is_as_planned);
-        *known = now.ok_or_else(|| CommandFailure::NotDone("somebody changed or deleted it just now".to_owned()))?;
+        *known = now.ok_or_else(|| {
+            CommandFailure::NotDone("it was changed or deleted while the recovery was running".to_owned())
+        })?;
         Ok(())
     }
 

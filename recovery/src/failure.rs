@@ -51,16 +51,16 @@ pub enum CommandFailure {
     #[error("{0}")]
     Usage(String),
     /// The person has not the right to do it.
-    #[error("missing right: {0}{hint}", hint = role_hint(.0))]
+    #[error("missing permission: {0}{hint}", hint = role_hint(.0))]
     MissingRight(AccessRight),
     /// What was named does not exist.
     #[error("{0}")]
     NotFound(String),
     /// The API server refuses it, for another reason.
-    #[error("the API server refuses it: {0}")]
+    #[error("the API server rejected the request: {0}")]
     Refused(String),
     /// The API server does not answer.
-    #[error("the API server cannot be asked: {0}")]
+    #[error("cannot reach the API server: {0}")]
     Unreachable(String),
     /// It went otherwise than it should.
     #[error("{0}")]
@@ -90,9 +90,9 @@ impl CommandFailure {
             return Self::MissingRight(right);
         }
         match code {
-            401 => {
-                Self::NotDone("the API server does not know you; log in again, or choose another --context".to_owned())
-            }
+            401 => Self::NotDone(
+                "the API server did not accept your credentials: log in again, or choose another --context".to_owned(),
+            ),
             404 => Self::NotFound(message.clone()),
             code if message.is_empty() => Self::Refused(format!("HTTP {code}")),
             _ => Self::Refused(message.clone()),
@@ -101,7 +101,7 @@ impl CommandFailure {
 }
 
 fn role_hint(right: &AccessRight) -> String {
-    right.role().map(|role| format!(" (the ClusterRole {role} has it)")).unwrap_or_default()
+    right.role().map(|role| format!(" (granted by the ClusterRole {role})")).unwrap_or_default()
 }
 
 /// An error and what lies below it: "client error (Connect)" alone says nothing.
@@ -137,8 +137,8 @@ mod tests {
         let missing = of(forbidden, 403);
         assert_eq!(
             missing.to_string(),
-            "missing right: patch etcdbackups.etcd.lifeboat.dev in namespace lifeboat (the ClusterRole lifeboat-edit \
-             has it)"
+            "missing permission: patch etcdbackups.etcd.lifeboat.dev in namespace lifeboat (granted by the ClusterRole \
+             lifeboat-edit)"
         );
         let policy = "ValidatingAdmissionPolicy 'x' denied request: user jo may not set spec.approval";
         assert_eq!(of(policy, 403), CommandFailure::Refused(policy.to_owned()));

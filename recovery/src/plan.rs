@@ -178,8 +178,11 @@ fn held_by_deletion(identity: &ObjectIdentity, living: &ObjectsByIdentity) -> Op
 /// What a deletion waits for: finalizers, and what a namespace says of what is left in it.
 fn deletion_obstacles(object: &Value) -> String {
     let finalizers: Vec<&str> = list_at(object, &["metadata", "finalizers"]).iter().filter_map(Value::as_str).collect();
-    let waits =
-        if finalizers.is_empty() { String::new() } else { format!(", and waits for {}", finalizers.join(", ")) };
+    let waits = if finalizers.is_empty() {
+        String::new()
+    } else {
+        format!(", and is waiting for finalizers: {}", finalizers.join(", "))
+    };
     let conditions = list_at(object, &["status", "conditions"]).iter();
     let told = conditions
         .filter(|condition| condition["status"] == "True" && text_at(condition, &["type"]).starts_with("Namespace"));
@@ -243,7 +246,8 @@ fn look_at_existing(
         plan.steps.push(adoption_step(identity, vec![format!("gets its owner {} back", names.join(", "))]));
     }
     if would_lose_data(object, living) {
-        let words = "its reclaim policy stays Retain: that of the backup could destroy its data";
+        let words =
+            "its reclaim policy stays Retain, because the policy in the backup could cause its data to be deleted";
         plan.notes.push((identity.clone(), words.to_owned()));
     }
     let body = replacement(object, living);
@@ -274,7 +278,10 @@ fn look_at_volume(
         return;
     }
     if !today.is_empty() && today != name {
-        plan.notes.push((claim.clone(), format!("it has another volume now, {today}, without the data of {name}")));
+        plan.notes.push((
+            claim.clone(),
+            format!("it now uses another volume, {today}, which does not contain the data of {name}"),
+        ));
         return;
     }
     let creation = plan.steps.iter_mut().find(|step| step.identity == *claim && step.action == RecoveryAction::Create);
@@ -285,8 +292,8 @@ fn look_at_volume(
         let goes_with_claim = input.backup.get(&volume).is_some_and(|volume| !outlives_its_object(volume));
         if !goes_with_claim || creation.is_none() {
             let words = format!(
-                "it asks for its volume {name}, and may stay Pending: repeat this with the right to list \
-                 persistentvolumes to learn whether that still exists"
+                "it requests its old volume {name}, and may stay Pending: to check whether that volume still exists, \
+                 run the recovery again with permission to list persistentvolumes"
             );
             plan.notes.extend((creation.is_some() || is_waiting).then(|| (claim.clone(), words)));
             return;
@@ -306,7 +313,8 @@ fn look_at_volume(
         step.notes.push(format!("EMPTY: its volume {name} {loss}, and the files on a volume are in no backup of etcd"));
     } else if is_waiting {
         let words = format!(
-            "it waits in vain for its volume {name}, which {loss}: delete the claim and repeat this to get an EMPTY one"
+            "it cannot bind to its volume {name}, which {loss}: to get an EMPTY volume, delete the claim and run the \
+             recovery again"
         );
         plan.notes.push((claim.clone(), words));
     }
@@ -322,8 +330,11 @@ fn offer_volume(options: RecoveryOptions, claim: &ObjectIdentity, volume: Object
             notes: vec![format!("its claimRef loses the old uid, so that {claim} gets it back with its data")],
         });
     } else {
-        let words = format!("it stays Pending, though its volume {} is still there", volume.name);
-        plan.notes.push((claim.clone(), format!("{words}: --bind-volumes gives it back with its data")));
+        let words = format!("it stays Pending, although its volume {} still exists", volume.name);
+        plan.notes.push((
+            claim.clone(),
+            format!("{words}: --bind-volumes binds the claim to that volume again, with its data"),
+        ));
     }
 }
 

@@ -194,7 +194,10 @@ fn what_is_still_being_deleted_waits_and_says_for_what() {
     let plan = plan_recovery(&input);
     let words: Vec<&str> = plan.held.iter().map(|(_, words)| words.as_str()).collect();
     assert!(plan.steps.is_empty() && words.contains(&"namespace shop is still being deleted"), "{words:?}");
-    assert!(words.contains(&"it is still being deleted, and waits for shop.example.org/wrap"), "{words:?}");
+    assert!(
+        words.contains(&"it is still being deleted, and is waiting for finalizers: shop.example.org/wrap"),
+        "{words:?}"
+    );
     assert!(words.contains(&"it is still being deleted; Discovery failed for some groups"), "{words:?}");
 }
 
@@ -215,7 +218,7 @@ fn a_claim_that_has_another_volume_by_now_is_not_said_to_have_its_data_again() {
     };
     let plan = plan_recovery(&input);
     assert!(plan.steps.iter().all(|step| step.action != RecoveryAction::Release), "{:?}", plan.steps);
-    assert!(plan.notes.iter().any(|(_, words)| words.contains("another volume now, new")), "{:?}", plan.notes);
+    assert!(plan.notes.iter().any(|(_, words)| words.contains("now uses another volume, new")), "{:?}", plan.notes);
 }
 
 #[test]
@@ -295,7 +298,7 @@ fn no_claim_waits_for_its_volume_without_a_word() {
     let plan = plan_of(&[&claim, &volume("Retain")], &[], unseen);
     assert!(plan.steps[0].body["spec"]["volumeName"] == "a" && plan.notes[0].1.contains("may stay Pending"));
     let plan = plan_of(&[&claim, &volume("Delete")], &[&claim], |_| {});
-    assert!(plan.notes[0].1.contains("waits in vain for its volume a, which is gone"), "{plan:?}");
+    assert!(plan.notes[0].1.contains("cannot bind to its volume a, which is gone"), "{plan:?}");
     let bound = with(claim.clone(), &["status", "phase"], json!("Bound"));
     assert!(plan_of(&[&claim, &volume("Retain")], &[&bound], unseen).notes.is_empty());
 }

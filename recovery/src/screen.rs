@@ -24,7 +24,7 @@ pub fn difference_screen(
 ) -> String {
     let mut screen = ScreenText::new(width);
     if differences.is_empty() {
-        screen.paragraph("Nothing differs.");
+        screen.paragraph("No differences found.");
     }
     for (identity, difference) in differences {
         match difference {
@@ -114,8 +114,8 @@ fn write_rest(screen: &mut ScreenText, plan: &RecoveryPlan, remarks: &[String]) 
     }
     match existing.iter().filter(|(_, differs)| !differs).count() {
         0 => {}
-        1 => screen.paragraph("1 object is still there, unchanged."),
-        count => screen.paragraph(&format!("{count} objects are still there, unchanged.")),
+        1 => screen.paragraph("1 object still exists and is unchanged."),
+        count => screen.paragraph(&format!("{count} objects still exist and are unchanged.")),
     }
 }
 
@@ -168,7 +168,7 @@ mod tests {
             "deleted  Secret shop/payment\nchanged  ConfigMap shop/web\n           data.a: 1 -> \\u{1b}[31m \
              2\n           data.b differs\n"
         );
-        assert_eq!(difference_screen(&[], &[], 100), "Nothing differs.\n");
+        assert_eq!(difference_screen(&[], &[], 100), "No differences found.\n");
     }
 
     #[test]
@@ -197,9 +197,9 @@ mod tests {
 create   ConfigMap shop/web: without its owner Toy a, which is gone
 leave    Secret shop/a: it exists, and differs from the backup: --replace overwrites it
 wait     Toy shop/bear: it is still being deleted
-left out Job shop/x, Job shop/y: it had ended, and would run again
+left out Job shop/x, Job shop/y: it had already finished, and would run again
 left out 2 Pod: their controllers create them again
-1 object is still there, unchanged.
+1 object still exists and is unchanged.
 "
         );
     }

@@ -44,14 +44,14 @@ impl ServedKind {
 pub fn parse_object(text: &str, namespace: &str, kinds: &[ServedKind]) -> Result<ObjectIdentity, String> {
     let parts = text.split_once('/').filter(|(kind, name)| !kind.is_empty() && !name.is_empty() && !name.contains('/'));
     let (word, name) =
-        parts.ok_or_else(|| format!("{text}: write the kind, a slash and the name, such as secret/payment"))?;
+        parts.ok_or_else(|| format!("{text}: specify an object as KIND/NAME, such as secret/payment"))?;
     let mut called: Vec<&ServedKind> = kinds.iter().filter(|kind| kind.is_called(word)).collect();
     // As kubectl has it: Kubernetes' own come before those of others.
     if called.iter().any(|kind| kind.kind.is_built_in()) {
         called.retain(|kind| kind.kind.is_built_in());
     }
     match called.as_slice() {
-        [] => Err(format!("{text}: there is no kind {word}: `kubectl api-resources` lists the kinds")),
+        [] => Err(format!("{text}: unknown kind {word}: `kubectl api-resources` lists the available kinds")),
         [kind] => Ok(ObjectIdentity {
             kind: kind.kind.clone(),
             namespace: if kind.is_namespaced { namespace.to_owned() } else { String::new() },
@@ -60,7 +60,7 @@ pub fn parse_object(text: &str, namespace: &str, kinds: &[ServedKind]) -> Result
         several => {
             let names: Vec<String> =
                 several.iter().map(|kind| format!("{}.{}", kind.plural, kind.kind.group)).collect();
-            Err(format!("{text}: {word} may be {}: say which", names.join(" or ")))
+            Err(format!("{text}: the kind {word} is ambiguous: specify {}", names.join(" or ")))
         }
     }
 }

@@ -65,9 +65,10 @@ impl TwoClusters {
         let mut found = self.read(selector).await?;
         let missing = self.named.iter().find(|identity| !found.backup.objects.contains_key(identity));
         if missing.is_some() || found.wanted.is_empty() {
-            let what = missing.map_or("such objects".to_owned(), ToString::to_string);
+            let what = missing.map_or("matching objects".to_owned(), ToString::to_string);
             return Err(CommandFailure::NotFound(format!(
-                "the backup holds no {what}: check names and namespace, or take another of `kubectl lifeboat list`"
+                "the backup contains no {what}: check the names and the namespace, or choose another backup from \
+                 `kubectl lifeboat backup list`"
             )));
         }
         let comes_back = |identity: &ObjectIdentity| {
@@ -92,13 +93,15 @@ impl TwoClusters {
         };
         if let Some(missing) = self.named.iter().find(|identity| !is_known(identity)) {
             return Err(CommandFailure::NotFound(format!(
-                "there is no {missing}, neither in the backup nor later: check its name and namespace"
+                "{missing} exists neither in the backup nor in the state that it is compared with: check its name and \
+                 namespace"
             )));
         }
         let is_nowhere = found.wanted.is_empty() && selector.is_none() && found.living.unread.is_empty();
         if let Some(namespace) = self.namespace.as_ref().filter(|_| is_nowhere) {
             return Err(CommandFailure::NotFound(format!(
-                "there is no namespace {namespace}, neither in the backup nor later: check its name"
+                "namespace {namespace} exists neither in the backup nor in the state that it is compared with: check \
+                 its name"
             )));
         }
         let is_searched = |kind: &&ObjectKind| {
@@ -110,7 +113,9 @@ impl TwoClusters {
         let remarks = found.remarks_on(&kinds.collect());
         found.remarks.extend(remarks);
         let altered = self.named.iter().filter(|identity| is_of_api_server(identity));
-        found.remarks.extend(altered.map(|identity| format!("{identity} is changed by the opening of a backup")));
+        found.remarks.extend(altered.map(|identity| {
+            format!("{identity} may differ only because opening a backup modifies it in the opened copy")
+        }));
         Ok(found)
     }
 
@@ -127,13 +132,16 @@ impl TwoClusters {
     async fn read(&self, selector: Option<&str>) -> Result<FoundInBoth, CommandFailure> {
         let backup = self.backup.read(&self.scope()).await?;
         if let Some((kind, failure)) = backup.unread.first_key_value() {
-            return Err(CommandFailure::NotDone(format!("kind {} cannot be read in the backup: {failure}", kind.kind)));
+            return Err(CommandFailure::NotDone(format!(
+                "cannot read objects of kind {} from the backup: {failure}",
+                kind.kind
+            )));
         }
         let wanted = match selector {
             Some(labels) => {
                 let found = self.backup.read(&self.labelled(labels)).await?;
                 if let Some((_, failure)) = found.unread.first_key_value() {
-                    return Err(CommandFailure::NotDone(format!("the selector cannot be used: {failure}")));
+                    return Err(CommandFailure::NotDone(format!("cannot apply the label selector: {failure}")));
                 }
                 found.objects.into_keys().collect()
             }
@@ -181,8 +189,8 @@ impl TwoClusters {
         known.extend(older.objects);
         if !is_whole {
             found.remarks.push(format!(
-                "objects of kind {} that were stored as {version} may LACK FIELDS: that version is no longer served, \
-                 and no webhook converts them out of a backup",
+                "objects of kind {} that were stored as {version} may be MISSING FIELDS: that version is no longer \
+                 served, and conversion webhooks do not run for an opened backup",
                 kind.kind
             ));
         }
@@ -248,18 +256,23 @@ impl FoundInBoth {
     fn remarks_on(&self, kinds: &BTreeSet<ObjectKind>) -> Vec<String> {
         let (mut remarks, mut forbidden) = (Vec::new(), Vec::new());
         if self.is_of_another_cluster() {
-            remarks.push("the backup is of ANOTHER CLUSTER: make sure that you mean these two".to_owned());
+            remarks.push(
+                "the backup is from ANOTHER CLUSTER: make sure that you chose the right backup and the right cluster"
+                    .to_owned(),
+            );
         }
         for (kind, failure) in self.living.unread.iter().filter(|(kind, _)| kinds.contains(kind)) {
             if let CommandFailure::MissingRight(right) = failure {
                 forbidden.push(format!("{}.{}", right.resource, right.group).trim_end_matches('.').to_owned());
             } else {
-                remarks.push(format!("it is not known which objects of kind {} exist now: {failure}", kind.kind));
+                remarks.push(format!("cannot determine which objects of kind {} exist now: {failure}", kind.kind));
             }
         }
         if !forbidden.is_empty() {
             let kinds = forbidden.join(", ");
-            remarks.push(format!("missing right: list {kinds}. So it is not known which of these exist now"));
+            remarks.push(format!(
+                "missing permission: list {kinds}. Lifeboat cannot determine which of these objects exist now"
+            ));
         }
         remarks
     }
@@ -272,15 +285,19 @@ fn refuse_unread_kind(identity: ObjectIdentity) -> Result<ObjectIdentity, String
     }
     // An opened copy has none that leads to a Service.
     let is_removed = identity.kind.is("apiregistration.k8s.io", "APIService");
-    let instead = if is_removed { "install its server again" } else { "read it with `kubectl lifeboat open`" };
-    Err(format!("{identity}: this kind describes the running cluster, and is not compared or taken back: {instead}"))
+    let instead = if is_removed {
+        "reinstall the API server that provides it"
+    } else {
+        "read it with `kubectl lifeboat backup open`"
+    };
+    Err(format!("{identity}: this kind describes the running cluster, and cannot be compared or recovered: {instead}"))
 }
 
 /// What an opened backup serves; custom resources are read in the version that they were stored in.
 pub async fn discover_backup(client: Client) -> Result<ClusterObjects, CommandFailure> {
     let closed = |failure| match failure {
         CommandFailure::Unreachable(words) => CommandFailure::NotDone(format!(
-            "the opened backup does not answer, and may be closed by now: open it again ({words})"
+            "the opened backup does not respond, and may have been closed: open it again ({words})"
         )),
         other => other,
     };
@@ -326,12 +343,12 @@ mod tests {
         });
         let found = both(FoundObjects::default(), FoundObjects { unread: unread.into(), ..FoundObjects::default() });
         let remarks = found.remarks_on(&["a", "c"].map(|name| ObjectKind::new("", name)).into());
-        assert!(remarks.len() == 1 && remarks[0].starts_with("missing right: list a, c. "), "{remarks:?}");
+        assert!(remarks.len() == 1 && remarks[0].starts_with("missing permission: list a, c. "), "{remarks:?}");
     }
 
     #[test]
     fn a_kind_that_is_never_read_is_not_said_to_be_missing() {
         let named = |kind| refuse_unread_kind(ObjectIdentity::of_cluster("", kind, "a"));
-        assert!(named("Node").unwrap_err().contains("not compared or taken back") && named("Namespace").is_ok());
+        assert!(named("Node").unwrap_err().contains("cannot be compared or recovered") && named("Namespace").is_ok());
     }
 }

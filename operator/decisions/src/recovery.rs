@@ -22,8 +22,8 @@ use crate::{SILENCE, TrackedAgent};
 
 /// Nothing wakes a recovery when an agent falls silent, or a grace ends.
 const LOOK_AGAIN: Duration = Duration::from_secs(15);
-const OTHER_PLAN: &str = "spec.approval is not the code of this plan. If you approved an earlier one, the cluster has \
-    changed or the run was interrupted, and some objects may be back already. ";
+const OTHER_PLAN: &str = "spec.approval does not match the code of this plan. If you approved an earlier plan, the \
+    cluster has changed since then or the recovery was interrupted, and some objects may already be recovered. ";
 
 /// What is known around a recovery.
 #[derive(Clone, Debug, PartialEq)]
@@ -97,7 +97,7 @@ fn take_result(observed: &ObservedRecovery, before: &EtcdRecoveryStatus) -> Etcd
         }
         Some(RecoveryResult { plan: None, outcome, error }) => (status.outcome, status.failure) = (outcome, error),
         None if observed.execution_unchanged_for >= SILENCE => {
-            let words = format!("the agent of {} fell silent: look at its pod", assigned.node_name);
+            let words = format!("the agent on {} stopped reporting: check its pod", assigned.node_name);
             status.failure = Some(TaskError::new(Reason::AgentUnavailable, words));
         }
         None => status.assignment = Some(assigned),
@@ -107,7 +107,7 @@ fn take_result(observed: &ObservedRecovery, before: &EtcdRecoveryStatus) -> Etcd
 
 /// How it ended, if it has.
 fn ending_of(recovery: &EtcdRecovery, status: &EtcdRecoveryStatus) -> Option<ReadyState> {
-    const AGAIN: &str = "Mend that, then raise spec.attempt";
+    const AGAIN: &str = "Fix the cause, then increase spec.attempt to try again";
     if let Some(failure) = &status.failure {
         return Some(ReadyState::failed(failure.reason(), format!("{}. {AGAIN}", failure.message)));
     }
@@ -115,13 +115,18 @@ fn ending_of(recovery: &EtcdRecovery, status: &EtcdRecoveryStatus) -> Option<Rea
         Some(outcome) => ("status.outcome", outcome),
         None => ("status.plan", status.plan.as_ref().filter(|plan| plan.objects == 0)?),
     };
-    let done = format!("{} came back", object_count(*objects));
+    let done = format!("{} recovered", object_count(*objects));
     Some(if *blocked == 0 {
         let backup = &recovery.spec.backup_ref.name;
-        let words = format!("{done}: see {field}. The backup stays pinned until `kubectl lifeboat unpin {backup}`");
+        let words = format!(
+            "{done}: see {field}. The backup stays pinned until you run `kubectl lifeboat backup unpin {backup}`"
+        );
         ReadyState::current(ReadyReason::Succeeded, words)
     } else {
-        ReadyState::failed(Reason::RecoveryFailed, format!("{done}, and {blocked} did not: {field} says why. {AGAIN}"))
+        ReadyState::failed(
+            Reason::RecoveryFailed,
+            format!("{done}, {blocked} not recovered: see {field} for the reasons. {AGAIN}"),
+        )
     })
 }
 
@@ -131,7 +136,10 @@ fn object_count(objects: i64) -> String {
 
 fn plan_words(status: &EtcdRecoveryStatus) -> Option<String> {
     let (plan, code) = status.plan.as_ref().zip(status.approval_code.as_ref())?;
-    Some(format!("{} would come back: read status.plan, then set spec.approval to {code}", object_count(plan.objects)))
+    Some(format!(
+        "{} would be recovered: review status.plan, then set spec.approval to {code}",
+        object_count(plan.objects)
+    ))
 }
 
 /// Takes the next step of one that has not ended.
@@ -143,9 +151,9 @@ fn advance(
 ) -> ReadyState {
     let (spec, status) = (&observed.recovery.spec, &mut decision.status);
     let (task, reason, doing) = match plan_words(status) {
-        None => (Task::Plan, Reason::Planning, "makes the plan"),
+        None => (Task::Plan, Reason::Planning, "is creating the plan"),
         Some(_) if status.approval_code.as_ref() == Some(&spec.approval) => {
-            (Task::Recover, Reason::Running, "takes the objects back")
+            (Task::Recover, Reason::Running, "is recovering the objects")
         }
         Some(words) => {
             // An approval that is withdrawn stops the agent.
@@ -154,23 +162,28 @@ fn advance(
             return ReadyState::waiting(Reason::AwaitingApproval, format!("{other}{words}"));
         }
     };
-    let running = |assigned: &Assignment| ReadyState::waiting(reason, format!("{} {doing}", assigned.node_name));
+    let running =
+        |assigned: &Assignment| ReadyState::waiting(reason, format!("the agent on {} {doing}", assigned.node_name));
     if let Some(assigned) = &status.assignment {
         return running(assigned);
     }
     let missing = |reason, words: &str| ReadyState::missing(reason, words, unready_since(&before.conditions, now), now);
     let name = &spec.backup_ref.name;
     let Some(backup) = observed.backup.as_ref().filter(|backup| backup.is(ConditionType::Complete)) else {
-        let words = format!("there is no complete EtcdBackup {name}: choose one of `kubectl lifeboat list`");
+        let words = format!(
+            "EtcdBackup {name} does not exist or is not complete: choose a backup from `kubectl lifeboat backup list`"
+        );
         return missing(Reason::ArchiveMissing, &words);
     };
     if pin_of(backup).is_none() {
         let own = observed.recovery.metadata.name.as_deref().unwrap_or_default();
-        decision.pin = Some(format!("EtcdRecovery {own} takes objects from it"));
-        return ReadyState::waiting(Reason::Pending, format!("{name} is being pinned"));
+        decision.pin = Some(format!("EtcdRecovery {own} recovers objects from this backup"));
+        return ReadyState::waiting(Reason::Pending, format!("backup {name} is being pinned"));
     }
     if backup.status.as_ref().is_some_and(|status| status.encryption.is_some()) && spec.identity_secret_ref.is_none() {
-        let words = format!("{name} is encrypted: name a Secret with its age identity in spec.identitySecretRef");
+        let words = format!(
+            "backup {name} is encrypted: set spec.identitySecretRef to a Secret that contains its age identity"
+        );
         return ReadyState::failed(Reason::CredentialsMissing, words);
     }
     let previous = before.execution.as_ref().map(|execution| &execution.node_name);

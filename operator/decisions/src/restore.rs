@@ -124,7 +124,8 @@ impl RestoreTarget<'_> {
 /// Something that a later version can do: not `Failed`, so that it finds it as it was asked for, to be planned and
 /// approved.
 fn refuse(restore: &EtcdRestore, now: Timestamp) -> RestoreDecision {
-    let words = "this version of Lifeboat does not support what the EtcdRestore asks for: upgrade the operator";
+    let words = "this version of Lifeboat does not support the kind of restore that this EtcdRestore requests: upgrade \
+                 the operator";
     let generation = restore.metadata.generation.unwrap_or(0);
     let before = restore.status.clone().unwrap_or_default();
     let outcome = ReadyState::failed(Reason::NotSupported, words);

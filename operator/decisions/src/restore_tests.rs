@@ -292,7 +292,7 @@ fn one_member_and_a_restore_of_all_keep_out_of_each_others_way() {
     let code = member.code();
     member.others = vec![all("all", RestoreScenario::ordered())];
     assert_eq!(member.step(30), ["PlanRefused"]);
-    assert_shown(&member.object(), ExpectedReady::Failed("PlanRefused"), "AnotherRestore: restore all is under way");
+    assert_shown(&member.object(), ExpectedReady::Failed("PlanRefused"), "AnotherRestore: restore all is in progress");
     member.set(json!({"spec": {"approval": code}}));
     member.step(40);
     assert_eq!(member.assigned().2, Task::Plan, "not begun");
@@ -320,11 +320,11 @@ fn what_the_agent_of_one_member_finds_or_fails_at_is_shown() {
     let mut silent = RestoreScenario::member_begun();
     silent.unchanged_for = crate::SILENCE;
     silent.step(200);
-    assert_shown(&silent.object(), ExpectedReady::Unknown("Running"), "the agent on m1 is silent");
+    assert_shown(&silent.object(), ExpectedReady::Unknown("Running"), "the agent on m1 is not reporting");
     let mut alone = one_member();
     alone.members.remove(0);
     alone.step(0);
-    assert_shown(&alone.object(), ExpectedReady::Unknown("NoHealthyMember"), "lifeboat etcd reinitialize` on m1");
+    assert_shown(&alone.object(), ExpectedReady::Unknown("NoHealthyMember"), "lifeboat member repair` on m1");
 }
 
 #[test]
@@ -339,7 +339,7 @@ fn what_a_later_version_asks_for_is_left_for_it() {
 fn a_restore_is_planned_approved_ordered_and_told_of() {
     let mut world = world(json!({}));
     assert!(world.step(0).is_empty());
-    assert_shown(&world.object(), ExpectedReady::Unknown("Planning"), "nothing is touched");
+    assert_shown(&world.object(), ExpectedReady::Unknown("Planning"), "nothing has been changed");
     assert_eq!(world.assigned(), ("m2".into(), 1, Task::Plan), "a follower");
     let plan = world.status().plan.unwrap();
     let named = plan.backup.clone().unwrap();
@@ -372,13 +372,13 @@ fn a_restore_is_planned_approved_ordered_and_told_of() {
     let shown = world.object();
     world.set(json!({"metadata": {"generation": 2}, "spec": {"approval": "0000-0000"}}));
     assert!(world.step(3_010).is_empty());
-    assert_shown(&world.object(), ExpectedReady::Unknown("AwaitingApproval"), "nothing starts");
+    assert_shown(&world.object(), ExpectedReady::Unknown("AwaitingApproval"), "the restore does not start");
     assert_eq!(condition(&world.object(), "Approved").unwrap()["reason"], "ApprovalMismatch");
     assert_eq!(world.object()["status"]["plan"], shown["status"]["plan"]);
     world.set(json!({"spec": {"approval": world.code()}}));
     assert_eq!(world.step(3_020), ["RestoreApproved"]);
     assert_eq!(world.assigned(), ("m2".into(), 2, Task::Order));
-    assert_shown(&world.object(), ExpectedReady::Unknown("Running"), "writes the order");
+    assert_shown(&world.object(), ExpectedReady::Unknown("Running"), "is writing the restore request");
     assert!(shows(&world.object(), "Approved") && shows(&world.object(), "PlanReady"));
     world.agent_says(Some(json!({"order": {"restoreId": "0123456789abcdef0123", "bumpTo": 1_000_004_456}})));
     world.steps(&[("m1", "2/10 Safety")], 3_025);
@@ -403,7 +403,7 @@ fn a_restore_is_planned_approved_ordered_and_told_of() {
     assert_shown(
         &world.object(),
         ExpectedReady::Current("Restored"),
-        "at revision 5000 on 1 of 3 masters; the API was away for 9 s",
+        "at revision 5000 on 1 of 3 control-plane nodes; the Kubernetes API was down for 9 s",
     );
     assert!(shows(&world.object(), "Complete"));
     world.tell(1, "Restored", json!({}));
@@ -440,7 +440,7 @@ fn workers_are_counted_until_all_write_their_leases_again() {
     assert_shown(
         &world.object(),
         ExpectedReady::Current("Restored"),
-        "1 of 3 workers renew their leases again; no lease renewed by: w2, w3",
+        "1 of 3 worker nodes are renewing their leases again; no lease renewed by: w2, w3",
     );
     assert_shown(&world.object(), ExpectedReady::Current("Restored"), "systemctl restart kubelet");
     world.leases = None;
@@ -536,7 +536,7 @@ fn kubelets_of_workers_are_restarted_one_after_another() {
     assert_eq!(yard.play(&mut world, 1_015..1_100), ["RestoreStep"]);
     assert_eq!(yard.restarted, SimulatedWorkers::NODES.map(NodeName::from));
     assert!(yard.pods.is_empty(), "{:?}", yard.pods);
-    assert_shown(&world.object(), ExpectedReady::Current("Restored"), "Kubelets of workers that were restarted: 3");
+    assert_shown(&world.object(), ExpectedReady::Current("Restored"), "Kubelets restarted on worker nodes: 3");
     assert_eq!(world.decide(1_100).requeue_after, Some(Duration::from_secs(200)), "only the checks are awaited");
     // Whatever else happens to the object.
     world.tell(1, "Restored", json!({"time": at(1_200).to_string()}));
@@ -694,7 +694,7 @@ fn the_same_name_for_something_else_is_not_taken_for_restored() {
     let other = json!({"cluster": {"from": {"backupRef": {"name": "another"}}}});
     world.tell(0, "Restored", json!({"spec": other.to_string()}));
     assert_eq!(world.step(2_000), ["RestoreFailed"]);
-    assert_shown(&world.object(), ExpectedReady::Failed("AlreadyRestored"), "raise spec.attempt to 2");
+    assert_shown(&world.object(), ExpectedReady::Failed("AlreadyRestored"), "increase spec.attempt to 2");
     assert!(shows(&world.object(), "Failed"));
     world.members[0] = master("m1", json!({}));
     assert!(world.step(2_100).is_empty(), "it stays");
@@ -715,7 +715,7 @@ fn a_raised_attempt_begins_anew_with_its_own_assignments() {
     let first = world.code();
     world.set(json!({"spec": {"cancel": true}}));
     assert_eq!(world.step(20), ["RestoreFailed"]);
-    assert_shown(&world.object(), ExpectedReady::Failed("Cancelled"), "nothing was touched");
+    assert_shown(&world.object(), ExpectedReady::Failed("Cancelled"), "nothing was changed");
     assert!(world.step(30).is_empty());
     world.set(json!({"spec": {"cancel": false, "attempt": 2, "approval": first}}));
     assert!(world.step(40).is_empty());
@@ -734,7 +734,7 @@ fn an_attempt_that_is_raised_while_one_is_carried_out_waits_for_its_end() {
     let mut world = RestoreScenario::ordered();
     world.set(json!({"spec": {"attempt": 2}}));
     assert!(world.step(30).is_empty());
-    assert_shown(&world.object(), ExpectedReady::Unknown("Running"), "begins when this one has ended");
+    assert_shown(&world.object(), ExpectedReady::Unknown("Running"), "starts when the current attempt has finished");
     assert_eq!(world.status().attempt, Some(1));
     world.tell(0, "RolledBack", json!({"time": at(35).to_string()}));
     // Shown, then begun anew: the step asserts that a second look changes nothing, so it is decided by hand.
@@ -761,7 +761,7 @@ fn a_request_of_before_a_rewind_is_superseded_unless_it_was_asked_for_since() {
         world.restore.status =
             Some(EtcdRestoreStatus::default()).filter(|_| world.status().plan.is_none()).or(world.restore.status);
         assert_eq!(world.step(5_100), ["RestoreFailed"]);
-        assert_shown(&world.object(), ExpectedReady::Failed("Superseded"), "raise spec.attempt");
+        assert_shown(&world.object(), ExpectedReady::Failed("Superseded"), "increase spec.attempt");
         assert!(shows(&world.object(), "Failed"));
         let attempt = world.status().assignment.map_or(0, |assignment| assignment.attempt);
         world.set(json!({"spec": {"attempt": 2}}));
@@ -787,7 +787,7 @@ fn one_that_is_called_off_while_it_is_carried_out_waits_for_its_outcome() {
     let mut world = RestoreScenario::ordered();
     world.set(json!({"spec": {"cancel": true}}));
     assert!(world.step(30).is_empty());
-    assert_shown(&world.object(), ExpectedReady::Unknown("Running"), "being cancelled");
+    assert_shown(&world.object(), ExpectedReady::Unknown("Running"), "cancellation requested");
     let mut rolled_back = world.clone();
     rolled_back.tell(0, "RolledBack", json!({"message": "cancelled"}));
     assert_eq!(rolled_back.step(40), ["RestoreRolledBack"]);
@@ -798,7 +798,11 @@ fn one_that_is_called_off_while_it_is_carried_out_waits_for_its_outcome() {
     let mut failing = RestoreScenario::ordered();
     failing.agent_says(Some(error));
     assert_eq!(failing.step(40), ["RestoreFailed"]);
-    assert_shown(&failing.object(), ExpectedReady::Failed("LocationUnavailable"), "the order was not written: 503");
+    assert_shown(
+        &failing.object(),
+        ExpectedReady::Failed("LocationUnavailable"),
+        "the restore request could not be written: 503",
+    );
     let assigned = failing.assigned();
     assert!(failing.step(9_000).is_empty());
     assert_eq!(failing.assigned(), assigned, "never a second order");
@@ -815,7 +819,7 @@ fn an_order_that_nobody_tells_of_is_given_up_at_its_deadline() {
     world.unchanged_for = Duration::from_secs(4_000);
     assert!(world.step(deadline - 1).is_empty(), "a silent agent is no reason for a second order");
     assert_eq!(world.step(deadline), ["RestoreFailed"]);
-    assert_shown(&world.object(), ExpectedReady::Failed("DeadlineExceeded"), "lifeboat restore status");
+    assert_shown(&world.object(), ExpectedReady::Failed("DeadlineExceeded"), "lifeboat restore list");
     world.tell(0, "RolledBack", json!({}));
     assert_eq!(world.step(deadline + 10), ["RestoreRolledBack"], "the truth counts");
 }
@@ -847,7 +851,7 @@ fn the_backup_is_found_as_it_is_named() {
         ),
         (
             from(json!({"archive": {"locationRef": {"name": "bucket"}, "backupId": "20260101-000000-00000000"}})),
-            Err(("ArchiveMissing", "no good archive")),
+            Err(("ArchiveMissing", "no usable backup 20260101-000000-00000000")),
         ),
     ];
     for (more, expected) in table {
@@ -898,7 +902,7 @@ fn what_a_restore_saved_is_meant_only_where_it_is_named() {
         ),
     ];
     let table = [
-        (json!({"latest": {"locationRef": {"name": "bucket"}}}), id(31), "is newer: a restore took it"),
+        (json!({"latest": {"locationRef": {"name": "bucket"}}}), id(31), "is newer: it is the safety backup"),
         (json!({"backupRef": {"name": format!("safety-{}", id(45))}}), id(45), "this is the safety backup"),
         (
             json!({"archive": {"locationRef": {"name": "bucket"}, "backupId": id(46)}}),
@@ -921,7 +925,7 @@ fn what_a_restore_saved_is_meant_only_where_it_is_named() {
     );
     alone.backups = vec![all[1].clone()];
     alone.step(0);
-    assert_shown(&alone.object(), ExpectedReady::Troubled("ArchiveMissing"), "name it in backupRef");
+    assert_shown(&alone.object(), ExpectedReady::Troubled("ArchiveMissing"), "specify it in backupRef");
 }
 
 #[test]
@@ -1060,7 +1064,7 @@ fn a_plan_waits_for_an_agent_and_goes_to_another_when_one_is_silent_or_fails() {
 fn each_finding_of_the_operator_is_told_by_its_kind() {
     type RestoreScenarioChange = fn(&mut RestoreScenario);
     let blockers: Vec<(&str, &str, RestoreScenarioChange)> = vec![
-        ("AgentSilent", "m3 is silent", |world| world.members[2].unchanged_for = crate::SILENCE),
+        ("AgentSilent", "m3 is not reporting", |world| world.members[2].unchanged_for = crate::SILENCE),
         ("MasterUnable", "m3: it is a mount point", |world| {
             world.members[2] = master("m3", json!({"restoreObstacle": "it is a mount point"}));
         }),
@@ -1068,7 +1072,7 @@ fn each_finding_of_the_operator_is_told_by_its_kind() {
         ("LostMasterAnswers", "m3 is listed in spec.cluster.lost", |world| {
             world.set(json!({"spec": {"cluster": {"lost": ["m3"]}}}))
         }),
-        ("UnknownMember", "m9 is named as lost, but has no member", |world| {
+        ("UnknownMember", "m9 is listed as lost, but has no member", |world| {
             world.set(json!({"spec": {"cluster": {"lost": ["m9"]}}}));
         }),
         ("LostQuorum", "2 of 3 members", |world| {
@@ -1082,7 +1086,7 @@ fn each_finding_of_the_operator_is_told_by_its_kind() {
         ("VersionMismatch", "no etcdutl of that minor version", |world| {
             world.members[2] = master("m3", json!({"toolVersions": {"3.6": null, "3.5": "3.5.16"}}));
         }),
-        ("VersionMismatch", "version of etcd on m3 is not known", |world| {
+        ("VersionMismatch", "etcd version on m3 is unknown", |world| {
             world.members[2] = master("m3", json!({"version": null}));
         }),
         ("NoRoom", "m3: etcd's data volume needs 2036Mi", |world| {
@@ -1091,15 +1095,15 @@ fn each_finding_of_the_operator_is_told_by_its_kind() {
         ("CannotCoordinate", "is ReadOnly", |world| {
             world.locations = vec![bucket(json!({"spec": {"accessMode": "ReadOnly"}}))];
         }),
-        ("CannotCoordinate", "has not proven", |world| {
+        ("CannotCoordinate", "is not verified to support conditional writes", |world| {
             world.locations = vec![bucket(json!({"status": {"conditionalWrites": null}}))];
         }),
-        ("CannotCoordinate", "cannot be written", |world| {
+        ("CannotCoordinate", "is not writable", |world| {
             world.locations = vec![bucket(json!({"status": {"conditions": []}}))];
         }),
         (
             "CannotCoordinate",
-            "location marks, through which the masters coordinate the restore, does not exist",
+            "location marks, through which the nodes coordinate the restore, does not exist",
             |world| {
                 world.set(json!({"spec": {"cluster": {"coordinationRef": {"name": "marks"}}}}));
             },
@@ -1109,7 +1113,7 @@ fn each_finding_of_the_operator_is_told_by_its_kind() {
                 json!([{"name": "bucket", "message": "no mount on the host"}, {"name": "other", "message": "-"}]);
             world.members[2] = master("m3", json!({"unreachableLocations": unreachable}));
         }),
-        ("AnotherRestore", "restore other is under way", |world| {
+        ("AnotherRestore", "restore other is in progress", |world| {
             let mut other = RestoreScenario::ordered().restore;
             other.metadata.name = Some("other".into());
             world.others = vec![other];
@@ -1196,7 +1200,7 @@ fn a_lost_master_takes_no_part_and_is_known_by_its_member() {
     let plan = world.status().plan.unwrap();
     assert_eq!(plan.members.len(), 2);
     assert_eq!((plan.lost[0].node_name.as_str(), plan.lost[0].name.as_str()), ("m3", "etcd2"));
-    assert_shown(&world.object(), ExpectedReady::Unknown("AwaitingApproval"), "without 1 lost ones");
+    assert_shown(&world.object(), ExpectedReady::Unknown("AwaitingApproval"), "(lost nodes left out: 1)");
     // Kublr's way: another machine serves under its name.
     world.members.push(master("m4", json!({"name": "etcd2"})));
     assert_eq!(world.step(20), ["PlanRefused"]);
@@ -1251,7 +1255,7 @@ fn a_code_never_comes_back() {
     world.reports(json!({}));
     assert_eq!(world.step(130), ["PlanReady"]);
     assert_ne!(world.code(), first);
-    assert_shown(&world.object(), ExpectedReady::Unknown("AwaitingApproval"), "nothing starts");
+    assert_shown(&world.object(), ExpectedReady::Unknown("AwaitingApproval"), "the restore does not start");
 }
 
 #[test]
@@ -1322,7 +1326,7 @@ fn a_plan_of_nobody_cannot_be_approved() {
     world.step(0);
     world.reports(json!({"members": []}));
     assert_eq!(world.step(10), ["PlanRefused"]);
-    assert_shown(&world.object(), ExpectedReady::Failed("PlanRefused"), "no member that etcd lists could take part");
+    assert_shown(&world.object(), ExpectedReady::Failed("PlanRefused"), "none of etcd's members can take part");
 }
 
 #[test]

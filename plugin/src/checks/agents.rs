@@ -24,11 +24,15 @@ pub(super) fn examine(observed: &ObservedInstallation) -> Vec<HealthCheck> {
     checks.extend(details.and_then(|details| without_agent(details, members)));
     if members.is_empty() {
         let cure = format!(
-            "if {0} is not Lifeboat's own namespace, leave out -n. Else kubectl lifeboat doctor, or kubectl -n {0} \
-             describe daemonset, says why agents do not run",
+            "if Lifeboat is not installed in namespace {0}, omit -n. Otherwise, find out why the agents are not \
+             running with `kubectl lifeboat doctor` or `kubectl -n {0} describe daemonset`",
             observed.namespace
         );
-        checks.push(HealthCheck::not_well(CheckArea::Agents, "no agent has ever reported from a master", cure));
+        checks.push(HealthCheck::not_well(
+            CheckArea::Agents,
+            "no agent has ever reported from a control-plane node",
+            cure,
+        ));
         return checks;
     }
     let mut good = Vec::new();
@@ -40,14 +44,14 @@ pub(super) fn examine(observed: &ObservedInstallation) -> Vec<HealthCheck> {
         checks.extend(found);
     }
     if !good.is_empty() {
-        checks.push(HealthCheck::well(CheckArea::Agents, format!("agents are heard of on {}", listed(&good))));
-        checks.push(HealthCheck::well(CheckArea::Etcd, format!("members can be backed up on {}", listed(&good))));
+        checks.push(HealthCheck::well(CheckArea::Agents, format!("agents are reporting from {}", listed(&good))));
+        checks.push(HealthCheck::well(CheckArea::Etcd, format!("etcd can be backed up on {}", listed(&good))));
     }
     checks.extend(versions(members));
     for (area, words) in [
-        (CheckArea::Certificates, "no certificate for etcd ends soon"),
-        (CheckArea::Clocks, "the masters' clocks agree with the API server's"),
-        (CheckArea::Room, "there is room for a restore, and in etcd's quota"),
+        (CheckArea::Certificates, "no etcd client certificate expires within 30 days"),
+        (CheckArea::Clocks, "the clocks of the control-plane nodes match the API server's clock"),
+        (CheckArea::Room, "there is enough disk space for a restore, and etcd is not close to its quota"),
     ] {
         if !checks.iter().any(|check| check.area == area) {
             checks.push(HealthCheck::well(area, words));
@@ -75,26 +79,27 @@ fn health(member: &EtcdMember, observed: &ObservedInstallation) -> Option<Health
     let (node, namespace) = (name_of(member), &observed.namespace);
     let conditions = member.status.as_ref().map_or(&[][..], |status| &status.conditions);
     let pods = format!(
-        "is {node} up? kubectl -n {namespace} get pods -o wide -l app.kubernetes.io/component=agent, and the log of \
-         the one there"
+        "check that {node} is up, then read the log of its agent pod. To find the pod: kubectl -n {namespace} get pods \
+         -o wide -l app.kubernetes.io/component=agent"
     );
     match standing(conditions) {
         ObjectHealth::Ready => {
             // Where no operator judges it, silence is seen by the clocks alone.
             let silence = observed.now.duration_since(member.status.as_ref()?.facts.heartbeat_time.as_ref()?.0);
             let longest = SignedDuration::try_from(SILENCE).unwrap_or_default() + LARGEST_SKEW;
-            let words = || format!("the agent on {node} has been silent for {}", human_duration(silence));
+            let words = || format!("the agent on {node} has not reported for {}", human_duration(silence));
             (silence > longest).then(|| HealthCheck::not_well(CheckArea::Agents, words(), pods))
         }
-        ObjectHealth::Unseen => {
-            Some(HealthCheck::notice(CheckArea::Agents, format!("the agent on {node} was not judged yet")))
-        }
+        ObjectHealth::Unseen => Some(HealthCheck::notice(
+            CheckArea::Agents,
+            format!("the operator has not evaluated the agent on {node} yet"),
+        )),
         ObjectHealth::Starting(words) => Some(HealthCheck::notice(CheckArea::Agents, words)),
         ObjectHealth::Troubled(Some(Reason::AgentUnavailable), words) => {
             Some(HealthCheck::not_well(CheckArea::Agents, words, pods))
         }
         ObjectHealth::Troubled(_, words) => {
-            let cure = format!("on {node}: `lifeboat etcd validate` says what was found, and where");
+            let cure = format!("run `lifeboat doctor` on {node} for details");
             Some(HealthCheck::not_well(CheckArea::Etcd, words, cure))
         }
     }
@@ -102,9 +107,9 @@ fn health(member: &EtcdMember, observed: &ObservedInstallation) -> Option<Health
 
 fn alarms(member: &EtcdMember) -> Option<HealthCheck> {
     let alarms = &member.status.as_ref()?.facts.alarms;
-    let finding = format!("etcd on {} has raised {}", name_of(member), alarms.join(", "));
-    let cure = "NOSPACE: compact, defragment, then `etcdctl alarm disarm`; until then the cluster takes no writes. \
-                CORRUPT: make that member anew (kubectl lifeboat restore plan --member NODE)";
+    let finding = format!("etcd on {} has active alarms: {}", name_of(member), alarms.join(", "));
+    let cure = "for NOSPACE: compact and defragment etcd, then run `etcdctl alarm disarm`; until then, the cluster \
+                accepts no writes. For CORRUPT: repair the member with `kubectl lifeboat member repair NODE`";
     (!alarms.is_empty()).then(|| HealthCheck::not_well(CheckArea::Etcd, finding, cure))
 }
 
@@ -113,11 +118,11 @@ fn certificate(member: &EtcdMember, observed: &ObservedInstallation) -> Option<H
     let left = end.duration_since(observed.now);
     let node = name_of(member);
     let finding = if left.is_negative() {
-        format!("the client certificate for etcd on {node} ended at {end}")
+        format!("the etcd client certificate on {node} expired at {end}")
     } else {
-        format!("the client certificate for etcd on {node} ends in {}", human_duration(left))
+        format!("the etcd client certificate on {node} expires in {}", human_duration(left))
     };
-    let cure = format!("renew it: with kubeadm, `kubeadm certs renew all` on {node}");
+    let cure = format!("renew the certificate. With kubeadm, run `kubeadm certs renew all` on {node}");
     match left {
         left if left < ENDS_NOW => Some(HealthCheck::not_well(CheckArea::Certificates, finding, cure)),
         left if left < ENDS_SOON => Some(HealthCheck::notice(CheckArea::Certificates, finding).cured_by(cure)),
@@ -131,14 +136,17 @@ fn clock(member: &EtcdMember, observed: &ObservedInstallation) -> Option<HealthC
     let ahead = written.duration_since(observed.now);
     let node = name_of(member);
     let finding = format!("the clock of {node} is {} ahead of the API server's", human_duration(ahead));
-    let cure = "let chrony or systemd-timesyncd run on every master; while clocks differ, no backup is deleted";
+    let cure =
+        "run chrony or systemd-timesyncd on every control-plane node. No backups are deleted while the clocks differ";
     (ahead > LARGEST_SKEW).then(|| HealthCheck::not_well(CheckArea::Clocks, finding, cure))
 }
 
 fn own_clock(observed: &ObservedInstallation) -> Option<HealthCheck> {
     let off = observed.local_time.duration_since(observed.now).abs();
-    let finding =
-        format!("the clock of this machine is off by {}; ages shown here go by the API server's", human_duration(off));
+    let finding = format!(
+        "the clock of this machine is off by {}; the ages shown here are based on the API server's clock",
+        human_duration(off)
+    );
     (off > LARGEST_SKEW).then(|| HealthCheck::notice(CheckArea::Clocks, finding))
 }
 
@@ -147,11 +155,11 @@ fn quota(member: &EtcdMember) -> Option<HealthCheck> {
     let (size, quota) = (facts.db_size_bytes?, i64::try_from(facts.quota.as_ref()?.bytes()?).ok()?);
     let percent = size.saturating_mul(100).checked_div(quota)?;
     let finding = format!(
-        "etcd's database on {} takes {percent} % of its quota; at 100 % the cluster takes no writes",
+        "etcd's database on {} uses {percent} % of its quota; at 100 % the cluster accepts no writes",
         name_of(member)
     );
-    let cure = "defragment the members one after another (`etcdctl defrag`), find out what fills it, or raise \
-                --quota-backend-bytes";
+    let cure = "defragment the members one at a time (`etcdctl defrag`), find out what is filling the database, or \
+                increase --quota-backend-bytes";
     (percent >= 85).then(|| HealthCheck::not_well(CheckArea::Room, finding, cure))
 }
 
@@ -163,13 +171,15 @@ fn room_for_restore(member: &EtcdMember) -> Option<HealthCheck> {
     let needed = room_needed(size);
     let directory = facts.data_dir.as_deref().unwrap_or("etcd's data directory");
     let finding = format!(
-        "{}: {} are free where {directory} lies, and a restore of a database of this size needs {}",
+        "{}: only {} is free on the file system of {directory}, but restoring a database of this size needs {}",
         name_of(member),
         Quantity::human(free),
         Quantity::human(needed)
     );
-    (free < needed)
-        .then(|| HealthCheck::notice(CheckArea::Room, finding).cured_by("make room there before you need a restore"))
+    (free < needed).then(|| {
+        HealthCheck::notice(CheckArea::Room, finding)
+            .cured_by("free up disk space on that node before you need a restore")
+    })
 }
 
 fn versions(members: &[EtcdMember]) -> Option<HealthCheck> {
@@ -177,8 +187,8 @@ fn versions(members: &[EtcdMember]) -> Option<HealthCheck> {
     let mut versions: Vec<String> = members.iter().filter_map(version).collect();
     versions.sort();
     versions.dedup();
-    let finding = format!("agents are of several versions: {}", versions.join(", "));
-    let cure = "an upgrade goes on, or has stopped: kubectl rollout status of the agents' DaemonSet";
+    let finding = format!("the agents run different versions: {}", versions.join(", "));
+    let cure = "an upgrade is in progress or stuck: check the agents' DaemonSet with `kubectl rollout status`";
     (versions.len() > 1).then(|| HealthCheck::notice(CheckArea::Agents, finding).cured_by(cure))
 }
 
@@ -189,8 +199,8 @@ fn without_agent(details: &InstallationDetails, members: &[EtcdMember]) -> Optio
     let silent: Vec<&str> =
         masters.iter().filter(|node| !has_agent(node)).filter_map(|node| node.metadata.name.as_deref()).collect();
     let finding = format!("no agent has ever reported from {}", listed(&silent));
-    let cure = "does the DaemonSet of the agents tolerate the taints of that master (agent.tolerations of the \
-                chart), and does its pod run?";
+    let cure = "check that the agents' DaemonSet tolerates the node's taints (agent.tolerations in the chart's \
+                values), and that the agent pod is running";
     (!silent.is_empty()).then(|| HealthCheck::not_well(CheckArea::Agents, finding, cure))
 }
 
@@ -221,22 +231,24 @@ fn troubled_pod(pod: &Pod, namespace: &str) -> Option<HealthCheck> {
     };
     let words = containers.filter_map(reason).next().or_else(unscheduled)?;
     let cure = format!("kubectl -n {namespace} describe pod {name}; kubectl -n {namespace} logs {name} --previous");
-    Some(HealthCheck::not_well(CheckArea::Agents, format!("pod {name} does not run: {}", words.trim()), cure))
+    Some(HealthCheck::not_well(CheckArea::Agents, format!("pod {name} is not running: {}", words.trim()), cure))
 }
 
 fn unscheduled(set: &DaemonSet, namespace: &str) -> Option<HealthCheck> {
     let name = set.metadata.name.as_deref().unwrap_or_default();
     let status = set.status.as_ref()?;
     if status.desired_number_scheduled == 0 {
-        let finding = format!("DaemonSet {name} finds no master: no node has the labels that it asks for");
-        let cure = "kubectl get nodes --show-labels, and agent.nodeSelectorTerms of the chart";
+        let finding =
+            format!("DaemonSet {name} matches no control-plane node: no node has the labels that it requires");
+        let cure = "compare the output of `kubectl get nodes --show-labels` with agent.nodeSelectorTerms in the \
+                    chart's values";
         return Some(HealthCheck::not_well(CheckArea::Agents, finding, cure));
     }
     let missing = status.desired_number_scheduled - status.current_number_scheduled;
-    let finding = format!("{missing} pods of DaemonSet {name} cannot be made");
+    let finding = format!("{missing} pods of DaemonSet {name} cannot be created");
     let cure = format!(
-        "kubectl -n {namespace} describe daemonset {name} says who refuses them; often pod security: kubectl label \
-         namespace {namespace} pod-security.kubernetes.io/enforce=privileged"
+        "`kubectl -n {namespace} describe daemonset {name}` shows why. If Pod Security admission rejects the pods, \
+         run: kubectl label namespace {namespace} pod-security.kubernetes.io/enforce=privileged"
     );
     (missing > 0).then(|| HealthCheck::not_well(CheckArea::Agents, finding, cure))
 }

@@ -13,16 +13,19 @@ pub(super) fn examine(observed: &ObservedInstallation) -> Vec<HealthCheck> {
     for (reason, words, cure) in [
         (
             Reason::ArchiveMissing,
-            "archives are gone from the store",
+            "backups are missing from the store",
             format!(
-                "find out who deletes there (lifecycle rules, other tools), put them back where the store keeps \
-                 versions, else remove the records: kubectl -n {namespace} delete etcdb NAME"
+                "find out what deletes files in the store (lifecycle rules, other tools). If the store keeps versions, \
+                 recover the deleted files. Otherwise, delete the EtcdBackup objects: kubectl -n {namespace} delete \
+                 etcdb NAME"
             ),
         ),
         (
             Reason::ArchiveCorrupt,
-            "archives are not what was written",
-            "find out who writes there, and make a new backup at once: kubectl lifeboat backup --wait".to_owned(),
+            "backups are corrupt or were modified in the store",
+            "find out what else writes to the store, and create a new backup now: kubectl lifeboat schedule run \
+             SCHEDULE --wait"
+                .to_owned(),
         ),
     ] {
         let lost = names(backups, reason);
@@ -34,12 +37,12 @@ pub(super) fn examine(observed: &ObservedInstallation) -> Vec<HealthCheck> {
     let good =
         backups.iter().filter(|backup| backup.is(ConditionType::Complete) && backup.is(ConditionType::Ready)).count();
     if checks.is_empty() && good > 0 {
-        checks.push(HealthCheck::well(CheckArea::Backups, format!("good archives: {good}")));
+        checks.push(HealthCheck::well(CheckArea::Backups, format!("usable backups: {good}")));
     }
     if checks.is_empty() {
         checks.push(
-            HealthCheck::notice(CheckArea::Backups, "there is no good backup yet")
-                .cured_by("kubectl lifeboat backup --wait"),
+            HealthCheck::notice(CheckArea::Backups, "there is no usable backup yet")
+                .cured_by("kubectl lifeboat schedule run SCHEDULE --wait"),
         );
     }
     checks

@@ -18,8 +18,8 @@ const LATE: SignedDuration = SignedDuration::from_mins(5);
 pub(super) fn examine(observed: &ObservedInstallation) -> Vec<HealthCheck> {
     let namespace = &observed.namespace;
     let cure = format!(
-        "kubectl -n {namespace} get pods -l app.kubernetes.io/component=operator: does it run, and what does its log \
-         say? /readyz names what is refused"
+        "check that the operator pod is running, and read its log; its /readyz endpoint shows which requests are \
+         refused. To find the pod: kubectl -n {namespace} get pods -l app.kubernetes.io/component=operator"
     );
     let renewed = match &observed.lease {
         Ok(lease) => renewal(lease),
@@ -33,14 +33,20 @@ pub(super) fn examine(observed: &ObservedInstallation) -> Vec<HealthCheck> {
         }
     };
     let Some(renewed) = renewed else {
-        return vec![HealthCheck::not_well(CheckArea::Operator, "no operator has ever led", cure)];
+        return vec![HealthCheck::not_well(
+            CheckArea::Operator,
+            "no operator has ever acquired the leader lease",
+            cure,
+        )];
     };
     let silence = observed.now.duration_since(renewed);
     if silence < LEADERLESS {
-        return vec![HealthCheck::well(CheckArea::Operator, "an operator leads")];
+        return vec![HealthCheck::well(CheckArea::Operator, "an operator is running and holds the leader lease")];
     }
-    let finding =
-        format!("no operator leads since {}: no backup is started, and no status is true", human_duration(silence));
+    let finding = format!(
+        "no operator has renewed the leader lease for {}: no backups are started, and all statuses may be out of date",
+        human_duration(silence)
+    );
     vec![HealthCheck::not_well(CheckArea::Operator, finding, cure)]
 }
 
@@ -55,7 +61,8 @@ fn overdue(observed: &ObservedInstallation) -> Option<String> {
         let next = schedule.status.as_ref()?.next_run_time.as_ref()?.parse::<Timestamp>().ok()?;
         let late = observed.now.duration_since(next);
         let name = schedule.metadata.name.as_deref().unwrap_or_default();
-        let words = || format!("schedule {name} should have run {} ago: does an operator run?", human_duration(late));
+        let words =
+            || format!("schedule {name} should have run {} ago: the operator may not be running", human_duration(late));
         (late > LATE && !schedule.spec.suspend).then(words)
     };
     schedules.iter().find_map(late)

@@ -18,11 +18,13 @@ fn of_restore(restore: &EtcdRestore) -> Option<HealthCheck> {
     let name = restore.metadata.name.as_deref().unwrap_or_default();
     let ready = find(&restore.status.as_ref()?.conditions, ConditionType::Ready)?;
     let (words, cure) = match Reason::parse(&ready.reason) {
-        Some(Reason::AwaitingApproval) => ("waits for approval", format!("kubectl lifeboat restore approve {name}")),
-        Some(Reason::PlanRefused) => {
-            ("cannot be approved as things are", format!("kubectl lifeboat restore plan {name}"))
+        Some(Reason::AwaitingApproval) => {
+            ("is waiting for approval", format!("kubectl lifeboat restore approve {name}"))
         }
-        Some(Reason::Running) => ("is under way", format!("kubectl lifeboat restore watch {name}")),
+        Some(Reason::PlanRefused) => {
+            ("cannot be approved, because its plan has blockers", format!("kubectl lifeboat restore plan {name}"))
+        }
+        Some(Reason::Running) => ("is in progress", format!("kubectl lifeboat restore watch {name}")),
         _ => return Some(HealthCheck::notice(CheckArea::Restores, format!("restore {name}: {}", ready.message))),
     };
     Some(HealthCheck::notice(CheckArea::Restores, format!("restore {name} {words}")).cured_by(cure))

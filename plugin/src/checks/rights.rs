@@ -8,7 +8,7 @@ pub(super) fn examine(rights: &[AskedRight]) -> Vec<HealthCheck> {
         rights.iter().filter(|asked| asked.is_given == Ok(true)).map(|asked| asked.purpose).collect();
     let mut checks = Vec::new();
     if !given.is_empty() {
-        checks.push(HealthCheck::well(CheckArea::Rights, format!("you may {}", given.join(", "))));
+        checks.push(HealthCheck::well(CheckArea::Rights, format!("you have permission to {}", given.join(", "))));
     }
     for AskedRight { purpose, right, is_given } in rights {
         match is_given {
@@ -16,12 +16,12 @@ pub(super) fn examine(rights: &[AskedRight]) -> Vec<HealthCheck> {
             Ok(false) => {
                 let check = HealthCheck::notice(
                     CheckArea::Rights,
-                    format!("you may not {purpose}: it takes the right to {right}"),
+                    format!("you cannot {purpose}: this requires permission to {right}"),
                 );
                 let namespace = right.namespace.as_deref().unwrap_or_default();
                 let bind = |role| {
                     format!(
-                        "an administrator can give it: kubectl -n {namespace} create rolebinding NAME \
+                        "an administrator can grant it: kubectl -n {namespace} create rolebinding NAME \
                          --clusterrole={role} --user=YOU"
                     )
                 };

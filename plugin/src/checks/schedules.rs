@@ -12,10 +12,10 @@ pub(super) fn examine(observed: &ObservedInstallation) -> Vec<HealthCheck> {
     let mut checks = Vec::new();
     let Some(schedules) = seen(&observed.schedules, CheckArea::Schedules, &mut checks) else { return checks };
     if schedules.is_empty() {
-        let cure = concat!("make an EtcdBackupSchedule: ", page!("docs/how-to/schedule.md"));
+        let cure = concat!("create an EtcdBackupSchedule: ", page!("docs/how-to/schedule.md"));
         checks.push(HealthCheck::not_well(
             CheckArea::Schedules,
-            "nothing is backed up by itself: there is no schedule",
+            "no backups are created automatically: there is no schedule",
             cure,
         ));
     }
@@ -31,7 +31,7 @@ fn of_schedule(schedule: &EtcdBackupSchedule, observed: &ObservedInstallation) -
     match standing(&status.conditions) {
         ObjectHealth::Ready => {}
         ObjectHealth::Unseen => {
-            let finding = format!("schedule {name} was not looked at yet");
+            let finding = format!("the operator has not processed schedule {name} yet");
             checks.push(HealthCheck::notice(CheckArea::Schedules, finding));
         }
         ObjectHealth::Starting(words) => {
@@ -46,18 +46,18 @@ fn of_schedule(schedule: &EtcdBackupSchedule, observed: &ObservedInstallation) -
         }
     }
     let is_stuck = !checks.is_empty();
-    let again = format!("once that is mended: kubectl lifeboat backup {name} --wait");
+    let again = format!("fix the cause, then run: kubectl lifeboat schedule run {name} --wait");
     if let Some(failed) = failed(&status.conditions, ConditionType::LastBackupSucceeded).filter(|_| !is_stuck) {
         let finding = format!("the last run of schedule {name} failed. {}", failed.message);
         checks.push(HealthCheck::not_well(CheckArea::Schedules, finding, &again));
     }
     if let Some(late) = failed(&status.conditions, ConditionType::WithinObjective) {
-        let since = success.as_ref().map_or_else(|| "ever".to_owned(), |age| format!("for {age}"));
-        let finding = format!("schedule {name} has had no good backup {since}: {}", late.message);
+        let since = success.as_ref().map_or_else(|| "so far".to_owned(), |age| format!("for {age}"));
+        let finding = format!("schedule {name} has had no successful backup {since}: {}", late.message);
         let cure = if schedule.spec.suspend {
             format!(
-                "it is suspended: kubectl lifeboat backup {name} --wait runs it all the same, spec.suspend: false \
-                 lets it run by itself"
+                "the schedule is suspended. To run it once: `kubectl lifeboat schedule run {name} --wait`. To resume \
+                 it, set spec.suspend to false"
             )
         } else {
             again
@@ -66,7 +66,7 @@ fn of_schedule(schedule: &EtcdBackupSchedule, observed: &ObservedInstallation) -
     } else if schedule.spec.suspend {
         checks.push(HealthCheck::notice(
             CheckArea::Schedules,
-            format!("schedule {name} is suspended and starts no backups by itself"),
+            format!("schedule {name} is suspended, and starts no backups automatically"),
         ));
     }
     if let Some(failed) = failed(&status.conditions, ConditionType::Rehearsed).filter(|_| !schedule.spec.suspend) {
@@ -75,12 +75,16 @@ fn of_schedule(schedule: &EtcdBackupSchedule, observed: &ObservedInstallation) -
         checks.push(HealthCheck::not_well(CheckArea::Schedules, finding, cure));
     }
     if checks.is_empty() {
-        let last = success.map_or_else(|| "no backup yet".to_owned(), |age| format!("last good backup {age} ago"));
+        let last =
+            success.map_or_else(|| "no backup yet".to_owned(), |age| format!("last successful backup {age} ago"));
         checks.push(HealthCheck::well(CheckArea::Schedules, format!("schedule {name}: {last}")));
     }
     // A notice only: whoever keeps the masters' keys elsewhere has done nothing wrong.
     if let Some(lacking) = failed(&status.conditions, ConditionType::Rebuildable) {
-        let finding = format!("backups of schedule {name} are not enough to rebuild the masters: {}", lacking.message);
+        let finding = format!(
+            "backups of schedule {name} are not sufficient to rebuild the control-plane nodes: {}",
+            lacking.message
+        );
         let cure = page!("docs/runbook.md#lifeboatnotrebuildable");
         checks.push(HealthCheck::notice(CheckArea::Schedules, finding).cured_by(cure));
     }
@@ -96,19 +100,20 @@ fn cure(reason: Option<Reason>, name: &str, observed: &ObservedInstallation) -> 
     let namespace = &observed.namespace;
     match reason {
         Some(Reason::InvalidSchedule | Reason::NeverFires) => {
-            format!("kubectl -n {namespace} edit etcdbs {name}: spec.schedule, spec.timeZone")
+            format!("correct spec.schedule or spec.timeZone: kubectl -n {namespace} edit etcdbs {name}")
         }
         Some(Reason::LocationMissing) => {
-            format!("make that EtcdBackupLocation, or correct spec.template.spec.locationRef of {name}")
+            format!("create that EtcdBackupLocation, or correct spec.template.spec.locationRef of schedule {name}")
         }
         Some(Reason::WriteRefused) => {
-            "kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations; kubectl get resourcequota: \
-             bring the webhook's service back, remove its configuration, or raise the quota"
+            "look for the cause with `kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations` and \
+             `kubectl get resourcequota`. Then fix the webhook's service, remove the webhook's configuration, or \
+             increase the quota"
                 .to_owned()
         }
         _ => format!(
-            "mend its location, see Stores; the schedule follows by itself (kubectl -n {namespace} describe \
-                      etcdbs {name})"
+            "fix the schedule's location (see Locations in `kubectl lifeboat doctor`); the schedule then continues \
+             automatically. For details: kubectl -n {namespace} describe etcdbs {name}"
         ),
     }
 }

@@ -14,8 +14,8 @@ pub(super) fn examine(observed: &ObservedInstallation) -> Vec<HealthCheck> {
     let mut checks = Vec::new();
     let Some(locations) = seen(&observed.locations, CheckArea::Stores, &mut checks) else { return checks };
     if locations.is_empty() {
-        let cure = concat!("make an EtcdBackupLocation: ", page!("docs/how-to/schedule.md"));
-        checks.push(HealthCheck::not_well(CheckArea::Stores, "there is no location that backups could go to", cure));
+        let cure = concat!("create an EtcdBackupLocation: ", page!("docs/how-to/schedule.md"));
+        checks.push(HealthCheck::not_well(CheckArea::Stores, "there is no location to store backups in", cure));
     }
     let members = observed.members.as_ref().map_or(&[][..], |members| &members.items);
     for location in locations {
@@ -38,10 +38,12 @@ fn health(location: &EtcdBackupLocation, observed: &ObservedInstallation) -> Hea
     match standing(&status.conditions) {
         ObjectHealth::Ready => {
             let probed =
-                status.last_probe_time.as_ref().map(|time| format!(", tried {} ago", age(time.0, observed.now)));
-            HealthCheck::well(CheckArea::Stores, format!("location {name} can be used{}", probed.unwrap_or_default()))
+                status.last_probe_time.as_ref().map(|time| format!(", last checked {} ago", age(time.0, observed.now)));
+            HealthCheck::well(CheckArea::Stores, format!("location {name} is available{}", probed.unwrap_or_default()))
         }
-        ObjectHealth::Unseen => HealthCheck::notice(CheckArea::Stores, format!("location {name} was not tried yet")),
+        ObjectHealth::Unseen => {
+            HealthCheck::notice(CheckArea::Stores, format!("location {name} has not been checked yet"))
+        }
         ObjectHealth::Starting(words) => HealthCheck::notice(CheckArea::Stores, format!("location {name}: {words}")),
         ObjectHealth::Troubled(reason, words) => HealthCheck::not_well(
             CheckArea::Stores,
@@ -54,17 +56,21 @@ fn health(location: &EtcdBackupLocation, observed: &ObservedInstallation) -> Hea
 fn cure(reason: Option<Reason>, name: &str, namespace: &str) -> String {
     let words = match reason {
         Some(Reason::LocationUnavailable) => {
-            "mend the way from the masters to the store (name, firewall, proxy); it is tried again by itself"
+            "fix the connection from the control-plane nodes to the store (DNS, firewall, proxy). Lifeboat retries \
+             automatically"
         }
         Some(Reason::AccessDenied) => {
-            "correct the keys in its Secret, the bucket's policy, or bucket, endpoint and CA in its spec; it is \
-             tried again by itself"
+            "check the credentials in the location's Secret, the bucket policy, and the bucket, endpoint and CA in the \
+             location's spec. Lifeboat retries automatically"
         }
-        Some(Reason::CredentialsMissing) => "make the Secret that it names; nothing has to be restarted",
-        Some(Reason::LocationFull) => "make room in the store, or keep fewer backups (spec.retention of the schedules)",
+        Some(Reason::CredentialsMissing) => "create the Secret that the location refers to; no restart is needed",
+        Some(Reason::LocationFull) => {
+            "free up space in the store, or keep fewer backups (spec.retention of the schedules)"
+        }
         Some(Reason::OwnedByAnother) => {
             concat!(
-                "a copy of another cluster needs a prefix of its own; after masters were rebuilt, take it over: ",
+                "if this cluster is a copy of another one, give it its own prefix. If you rebuilt the control-plane \
+                 nodes, take over the location: ",
                 page!("docs/how-to/take-over.md")
             )
         }
@@ -92,11 +98,12 @@ fn holds(location: &EtcdBackupLocation, namespace: &str) -> Vec<HealthCheck> {
 fn clock(location: &EtcdBackupLocation) -> Option<HealthCheck> {
     let skew = SignedDuration::from_secs(location.status.as_ref()?.clock_skew_seconds?);
     let finding = format!(
-        "the clocks of the masters and of the store {} differ by {}",
+        "the clocks of the control-plane nodes and of the store of location {} differ by {}",
         name_of(location),
         human_duration(skew.abs())
     );
-    let cure = "let chrony or systemd-timesyncd run on masters and store; until then no backup is deleted";
+    let cure = "run chrony or systemd-timesyncd on the control-plane nodes and the store. No backups are deleted while \
+                the clocks differ";
     (skew.abs() > LARGEST_SKEW).then(|| HealthCheck::not_well(CheckArea::Clocks, finding, cure))
 }
 
@@ -113,9 +120,12 @@ fn out_of_reach(location: &EtcdBackupLocation, member: &EtcdMember) -> Option<He
     let node = member.metadata.name.as_deref().unwrap_or_default();
     let unreachable = &member.status.as_ref()?.facts.unreachable_locations;
     let found = unreachable.iter().find(|unreachable| unreachable.name == name)?;
-    let finding = format!("a restore of all masters could not reach location {name} from {node}: {}", found.message);
+    let finding =
+        format!("a cluster restore would not be able to reach location {name} from {node}: {}", found.message);
     Some(
-        HealthCheck::notice(CheckArea::Stores, finding)
-            .cured_by(concat!("what restores need of a location: ", page!("docs/how-to/restore-by-object.md"))),
+        HealthCheck::notice(CheckArea::Stores, finding).cured_by(concat!(
+            "see what a restore requires of a location: ",
+            page!("docs/how-to/restore-by-object.md")
+        )),
     )
 }

@@ -24,13 +24,13 @@ pub fn outcome_text(restore: &EtcdRestore) -> String {
     let Some(status) = status else { return String::new() };
     let mut screen = ScreenText::new(usize::MAX);
     if let Some(undone) = condition(restore, ConditionType::Undone) {
-        screen.paragraph(&format!("It was undone: {}.", undone.message));
+        screen.paragraph(&format!("This restore was undone: {}.", undone.message));
         return screen.into_text();
     }
     if let Some(SafetyBackupReference { backup_id, location, encrypted, node_name, replaced_cluster: _ }) =
         &status.safety_backup
     {
-        let id = status.restore_id.as_deref().unwrap_or("--latest");
+        let id = status.restore_id.as_deref().unwrap_or("latest");
         let file = location.as_ref().map(|name| format!("/var/lib/lifeboat/locations/{name}/location.yaml"));
         screen.gap();
         screen.paragraph(&format!("To undo this restore, from safety backup {backup_id}:"));
@@ -43,11 +43,13 @@ pub fn outcome_text(restore: &EtcdRestore) -> String {
         }
         if let Some(secret) = decryption.and_then(|decryption| decryption.identity_secret_ref.as_ref()) {
             let name = &secret.name;
-            screen.paragraph(&format!("If the Secret {name} was newer than the backup, first create it again."));
+            screen.paragraph(&format!(
+                "If the Secret {name} was created after the backup, the restore removed it: create it again first."
+            ));
         }
         let identity = if *encrypted { " --identity KEYFILE" } else { "" };
         let file = file.as_deref().unwrap_or("FILE");
-        screen.paragraph(&format!("Without the API, as root on {node_name}:"));
+        screen.paragraph(&format!("If the Kubernetes API is down, run as root on {node_name}:"));
         screen.verbatim(&format!("lifeboat restore undo {id} --location {file}{identity}"));
     }
     let Some(health) = condition(restore, ConditionType::ClusterHealthy) else { return screen.into_text() };

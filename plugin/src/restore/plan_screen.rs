@@ -15,12 +15,12 @@ pub fn plan_screen(restore: &EtcdRestore, now: Timestamp, width: usize) -> Strin
     screen.gap();
     match ready_words(restore) {
         Some((Some(Reason::AwaitingApproval), _)) => {
-            screen.paragraph("Nothing was changed. To start exactly this:");
+            screen.paragraph("Nothing was changed. To approve this plan and start the restore:");
             let code = plan.approval_code.as_deref().unwrap_or_default();
             screen.verbatim(&format!("kubectl lifeboat restore approve {name} --code {code}"));
         }
         Some((Some(Reason::PlanRefused), _)) => {
-            screen.paragraph("Nothing was changed. The plan is made again by itself once that is mended.");
+            screen.paragraph("Nothing was changed. The plan is updated automatically after you fix the blockers.");
         }
         Some((_, words)) => screen.paragraph(words),
         None => {}
@@ -53,23 +53,28 @@ mod tests {
         assert_eq!(
             screen,
             "\
-Restore back: everything in etcd goes back to what it was when the backup was taken.
+Restore back: all data in etcd will be reverted to its state at the time of the backup.
 
   backup    20261124-000000-5d3f2a10 in offsite, taken 9h ago (2026-11-24T00:00:00Z)
-  masters   m0 (https://m0:2380), m1 (https://m1:2380)
-  undone    1234 revisions of changes
-  outage    the API is away for about 40 s
+  nodes     m0 (https://m0:2380), m1 (https://m1:2380)
+  data loss all changes since the backup (1234 revisions)
+  outage    the Kubernetes API will be down for about 40 s
 
-RESOURCE      VANISH   COME BACK   AS BEFORE
-limitranges   2        1           1
-pods          1        0           0
+Objects that the restore will change:
+RESOURCE      REMOVED   BROUGHT BACK   REVERTED
+limitranges   2         1              1
+pods          1         0              0
 
-Persistent volumes that lose their objects: pv-1
+  REMOVED       objects created since the backup: they will disappear
+  BROUGHT BACK  objects deleted since the backup: they will come back
+  REVERTED      objects modified since the backup: they will lose those changes
 
-Before you approve:
-  note  Volumes: contents are not restored
+Persistent volumes that Kubernetes will no longer know (created since the backup): pv-1
 
-Nothing was changed. To start exactly this:
+Review these warnings before you approve:
+  warning Volumes: contents are not restored
+
+Nothing was changed. To approve this plan and start the restore:
   kubectl lifeboat restore approve back --code 1234-abcd
 "
         );
@@ -77,7 +82,7 @@ Nothing was changed. To start exactly this:
         refused["plan"]["blockers"] = json!(["NoRoom: m1 is full"]);
         let refused = restore("PlanRefused", "", &[("Failed", "PlanRefused")], refused);
         let screen = plan_screen(&refused, Timestamp::UNIX_EPOCH, 100);
-        assert!(screen.contains("  WRONG NoRoom: m1 is full") && !screen.contains("--code"), "{screen}");
+        assert!(screen.contains("  BLOCKER NoRoom: m1 is full") && !screen.contains("--code"), "{screen}");
     }
 
     #[test]
@@ -86,7 +91,7 @@ Nothing was changed. To start exactly this:
             "quorum": "2 of 3 are healthy", "databaseSize": "24Mi", "free": "9Gi"}}});
         let screen = plan_screen(&restore("AwaitingApproval", "", &[], plan), Timestamp::UNIX_EPOCH, 100);
         for words in
-            ["the member on m1 is re-initialised", "2 of 3 are healthy", "24Mi are needed, 9Gi are free", "--code 1"]
+            ["the etcd member on m1 will be re-initialised", "2 of 3 are healthy", "24Mi needed, 9Gi free", "--code 1"]
         {
             assert!(screen.contains(words), "{words}: {screen}");
         }

@@ -52,8 +52,8 @@ async fn fetch_newest(
     }
     found.into_iter().max_by_key(|settings| settings.revision).ok_or_else(|| {
         CommandFailure::NotDone(format!(
-            "no agent returned the earlier settings ({}). On a control-plane node, this needs no agent: lifeboat \
-             restore reapply --restore {}",
+            "no agent returned the earlier settings ({}). To re-apply them without an agent, run on a control-plane \
+             node: lifeboat restore reapply --restore {}",
             failures.join("; "),
             request.restore_id
         ))
@@ -76,7 +76,7 @@ async fn fetch_from(
     loop {
         let mut line = String::new();
         let read = timeout(SILENCE, agent.read_line(&mut line)).await;
-        read.map_err(|_elapsed| failed(&"its agent does not answer"))?.map_err(|error| failed(&error))?;
+        read.map_err(|_elapsed| failed(&"its agent does not respond"))?.map_err(|error| failed(&error))?;
         // The parser's error is not shown, because it may quote a Secret.
         match serde_json::from_str(&line) {
             Ok(SettingsAnswer::Waiting) => {}

@@ -55,7 +55,11 @@ fn undo_request(restore: &EtcdRestore, arguments: &UndoRestoreArguments) -> Resu
     let UndoRestoreArguments { restore: name, lost, identity_file, identity_secret, allow_unreadable_data: _ } =
         arguments;
     let refused = |why: &str| CommandFailure::NotDone(format!("restore {name} cannot be undone: {why}"));
-    let original = restore.spec.cluster.as_ref().ok_or_else(|| refused("it re-initialises one member"))?;
+    let original = restore
+        .spec
+        .cluster
+        .as_ref()
+        .ok_or_else(|| refused("it is the repair of one member, not the restore of a backup"))?;
     if !has_ended(restore) {
         return Err(refused(&format!("it has not finished. To stop it: kubectl lifeboat restore cancel {name}")));
     }
@@ -64,14 +68,14 @@ fn undo_request(restore: &EtcdRestore, arguments: &UndoRestoreArguments) -> Resu
     }
     let status = restore.status.clone().unwrap_or_default();
     if let Some(undone) = find(&status.conditions, ConditionType::Undone) {
-        return Err(refused(&format!("it was undone already ({})", undone.message)));
+        return Err(refused(&format!("it was already undone ({})", undone.message)));
     }
     let backup = status.safety_backup.as_ref().and_then(safety_backup_name).ok_or_else(|| {
         refused(match original.safety_backup {
-            SafetyBackup::Skip => "it took no safety backup. `kubectl lifeboat list` shows the other backups",
+            SafetyBackup::Skip => "it took no safety backup. `kubectl lifeboat backup list` shows the other backups",
             SafetyBackup::Required | SafetyBackup::BestEffort => {
-                "no node has reported a safety backup for it. If `kubectl lifeboat list` shows one, pass it to \
-                 `kubectl lifeboat restore plan --from-backup`"
+                "no node has reported a safety backup for it. If `kubectl lifeboat backup list` shows one, restore it \
+                 with `kubectl lifeboat restore plan BACKUP`"
             }
         })
     })?;

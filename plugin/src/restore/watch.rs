@@ -68,14 +68,14 @@ fn absent(failure: &CommandFailure, absence: SignedDuration) -> Option<ProgressM
     let figures = format!("{} ", human_duration(absence));
     match failure {
         CommandFailure::Unreachable(_) | CommandFailure::Refused(_) => {
-            let stage = "the API server is away, as it is while masters change to the restored data; on a master: \
-                         lifeboat restore status";
+            let stage = "the API server is down, which is expected while the nodes switch to the restored data; on a \
+                         control-plane node, run: lifeboat restore list";
             Some(ProgressMoment { stage: stage.to_owned(), figures })
         }
         // Also what servers say that have only just started.
         CommandFailure::NotFound(_) | CommandFailure::MissingRight(_) | CommandFailure::NotDone(_) => {
             (absence < LONGEST_ABSENCE).then(|| {
-                let stage = "the API server is back; the masters have not told yet how it ended";
+                let stage = "the API server is available again; waiting for the nodes to report the outcome";
                 ProgressMoment { stage: stage.to_owned(), figures }
             })
         }
@@ -93,7 +93,7 @@ enum RestoreState {
 fn follow(restore: &EtcdRestore) -> RestoreState {
     let name = restore.metadata.name.as_deref().unwrap_or_default();
     let Some((reason, words)) = ready_words(restore) else {
-        return RestoreState::Going(ProgressMoment::of("waits for the operator"));
+        return RestoreState::Going(ProgressMoment::of("waiting for the operator"));
     };
     let text = format!("Restore {name}: {words}\n");
     if has_ended(restore) {
@@ -104,7 +104,7 @@ fn follow(restore: &EtcdRestore) -> RestoreState {
     match reason {
         Some(Reason::PlanRefused) => RestoreState::Ended(CommandAnswer { text, is_well: false }),
         Some(Reason::AwaitingApproval) => RestoreState::Going(ProgressMoment::of(format!(
-            "waits for approval: kubectl lifeboat restore approve {name}"
+            "waiting for approval: kubectl lifeboat restore approve {name}"
         ))),
         _ => RestoreState::Going(ProgressMoment::of(words)),
     }

@@ -41,9 +41,11 @@ impl RestoreEvaluation<'_> {
                 .collect();
             words.sort();
             if words.is_empty() {
-                return "no agent has reported an etcd member yet: do the agents run on the masters?".to_owned();
+                return "no agent has reported an etcd member yet: check that the agents are running on the \
+                    control-plane nodes"
+                    .to_owned();
             }
-            format!("no master can take the task at present; {}", words.join("; "))
+            format!("no control-plane node can perform the task right now; {}", words.join("; "))
         })
     }
 

@@ -114,11 +114,12 @@ pub(super) fn collect_findings(grounds: &PlanInput<'_>, masters: &RestorePartici
 fn unknown(taking_part: &[ListedMaster<'_>]) -> Finding {
     let others = taking_part.iter().filter(|master| !master.seen.is_some_and(has_fresh_agent));
     let others: Vec<&str> = others.map(|master| master.node.as_str()).collect();
-    let mut words = "without the API it is unknown which objects changed since the backup".to_owned();
+    let mut words =
+        "without the Kubernetes API, Lifeboat cannot determine which objects changed since the backup".to_owned();
     if !others.is_empty() {
         words += &format!(
-            "; also unknown for {}: free disk space, etcd's quota and version, and whether anything prevents taking \
-             part",
+            "; also unknown for {}: free disk space, etcd's quota and version, and whether anything prevents the node \
+             from taking part in the restore",
             others.join(", ")
         );
     }
@@ -126,7 +127,8 @@ fn unknown(taking_part: &[ListedMaster<'_>]) -> Finding {
 }
 
 fn nobody(taking_part: &[ListedMaster<'_>]) -> Option<Finding> {
-    let words = "no member that etcd lists could take part: does etcd answer, and do the agents run on the masters?";
+    let words = "none of etcd's members can take part in the restore: check that etcd responds, and that the agents \
+                 are running on the control-plane nodes";
     taking_part.is_empty().then(|| Finding::new(FindingKind::UnknownMember, words))
 }
 
@@ -134,8 +136,8 @@ fn unable(master: &ListedMaster<'_>) -> Option<Finding> {
     let node = &master.node;
     if !master.seen.is_some_and(has_fresh_agent) {
         let words = format!(
-            "the agent on {node} is silent: is the master up, and does its agent's pod run? If the master is \
-             destroyed, create the EtcdRestore again with {node} in spec.cluster.lost"
+            "the agent on {node} is not reporting: check that the node is up and that its agent pod is running. If the \
+             node is destroyed, create the EtcdRestore again with {node} in spec.cluster.lost"
         );
         return Some(Finding::new(FindingKind::AgentSilent, words));
     }
@@ -148,7 +150,7 @@ fn answering(lost: &ListedMaster<'_>, members: &[TrackedAgent]) -> Option<Findin
         let node = &lost.node;
         let words = format!(
             "{node} is listed in spec.cluster.lost, but an agent still reports for its member {}: create the \
-             EtcdRestore again without it, or power that master off and wipe it",
+             EtcdRestore again without this node in the list, or power off the node and wipe it",
             lost.listed.name
         );
         Finding::new(FindingKind::LostMasterAnswers, words)
@@ -162,19 +164,21 @@ fn unsettled(report: &PlanReport, lost: &[ListedMaster<'_>]) -> Vec<Finding> {
         let urls = listed.peer_urls.join(", ");
         let name = &listed.name;
         if name.is_empty() {
-            return Some(format!("a member with peer URL {urls} was added and never started: start it, or remove it"));
+            return Some(format!(
+                "a member with peer URL {urls} was added to etcd but never started: start the member, or remove it"
+            ));
         }
         if listed.is_learner {
             return Some(format!(
                 "member {name} is a learner: promote it, or remove it. If etcd is not serving, run `lifeboat restore \
-                 start` on a master with --member NAME=PEERURL for each member"
+                 plan` on a control-plane node with --cluster-member NAME=PEERURL for each member"
             ));
         }
         (listed.peer_urls.len() != 1).then(|| {
             format!(
-                "member {name} has {} peer URLs ({urls}), but this restore supports only one: reduce them to one with \
-                 `etcdctl member update`, or use `lifeboat etcd restore --file` on every master, which accepts \
-                 several (--member {name}=URL,URL)",
+                "member {name} has {} peer URLs ({urls}), but this kind of restore supports only one per member. \
+                 Reduce them to one with `etcdctl member update`, or run `lifeboat etcd restore --file` on every \
+                 control-plane node: that command accepts several (--member {name}=URL,URL)",
                 listed.peer_urls.len()
             )
         })
@@ -186,9 +190,9 @@ fn lost_quorum(taking_part: usize, lost: usize) -> Option<Finding> {
     let all = taking_part + lost;
     (lost > all / 2).then(|| {
         let words = format!(
-            "{lost} of {all} members are named as lost, which is a quorum: if they come back with their data, two \
-             clusters will run. Such a restore can only be started on a master, with `lifeboat restore start \
-             --acknowledge-lost-quorum`"
+            "{lost} of {all} members are listed as lost, which is enough for a quorum: if they start again with their \
+             data, two separate etcd clusters will run. You can start such a restore only on a control-plane node: \
+             begin with `lifeboat restore plan --acknowledge-lost-quorum`"
         );
         Finding::new(FindingKind::LostQuorum, words)
     })
@@ -200,14 +204,14 @@ fn versions(backup: &str, taking_part: &[ListedMaster<'_>]) -> Vec<Finding> {
     for master in taking_part.iter().filter(|master| master.seen.is_some_and(has_fresh_agent)) {
         let Some(facts) = master.facts() else { continue };
         let Some(line) = facts.version.as_deref().and_then(EtcdRelease::of) else {
-            words.push(format!("the version of etcd on {} is not known", master.node));
+            words.push(format!("the etcd version on {} is unknown", master.node));
             continue;
         };
         lines.insert(line);
         if !facts.tool_versions.contains_key(&line.to_string()) {
             words.push(format!(
-                "{} runs etcd {line} and has no etcdutl of that minor version: run `lifeboat install` there, or set \
-                 agent.hostTools in the chart",
+                "{} runs etcd {line} but has no etcdutl of that minor version: run `lifeboat install` on that node, or \
+                 set agent.hostTools in the chart's values",
                 master.node
             ));
         }
@@ -215,18 +219,18 @@ fn versions(backup: &str, taking_part: &[ListedMaster<'_>]) -> Vec<Finding> {
     if lines.len() > 1 {
         let list: Vec<String> = lines.iter().map(ToString::to_string).collect();
         words.push(format!(
-            "the masters run different minor versions of etcd ({}): finish the upgrade first",
+            "the control-plane nodes run different minor versions of etcd ({}): finish the upgrade first",
             list.join(", ")
         ));
     }
     match EtcdRelease::of(backup) {
         Some(data) => words.extend(lines.iter().filter(|line| !line.reads(data)).map(|line| {
             format!(
-                "the backup is of etcd {backup}, and the masters run {line}: etcd only reads data of its own minor \
-                 version and of the one before"
+                "the backup was taken with etcd {backup}, but the control-plane nodes run {line}: etcd can only read \
+                 data from the same or the previous minor version"
             )
         })),
-        None => words.push(format!("the backup's etcd version ({backup:?}) is not understood")),
+        None => words.push(format!("the backup's etcd version ({backup:?}) is not a valid version number")),
     }
     words.into_iter().map(|words| Finding::new(FindingKind::VersionMismatch, words)).collect()
 }
@@ -237,8 +241,9 @@ fn no_room(master: &ListedMaster<'_>, size: i64) -> Option<Finding> {
     (free < room_needed(size)).then(|| {
         let [needed, size, wal, free] = [room_needed(size), size, WAL_ROOM, free].map(Quantity::human);
         let words = format!(
-            "{}: etcd's data volume needs {needed} of free space (twice the snapshot's {size}, plus {wal}), and {free} \
-             are free; `lifeboat restore cleanup` there shows the old data of earlier restores",
+            "{}: etcd's data volume needs {needed} of free space (twice the snapshot size of {size}, plus {wal}), but \
+             only {free} is free. Run `lifeboat restore cleanup` on that node to see the old data that earlier \
+             restores left there",
             master.node,
         );
         Finding::new(FindingKind::NoRoom, words)
@@ -251,7 +256,7 @@ fn coordination(grounds: &PlanInput<'_>, observed: &ObservedRestore<'_>) -> Opti
     let name = named.unwrap_or(&grounds.report.backup.location);
     let Some(location) = observed.locations.get(name) else {
         let words = format!(
-            "location {name}, through which the masters coordinate the restore, does not exist: create the \
+            "location {name}, through which the nodes coordinate the restore, does not exist: create the \
              EtcdBackupLocation"
         );
         return Some(Finding::new(FindingKind::CannotCoordinate, words));
@@ -260,9 +265,9 @@ fn coordination(grounds: &PlanInput<'_>, observed: &ObservedRestore<'_>) -> Opti
     let is_writable = status.is_some_and(|status| is_true(&status.conditions, ConditionType::Writable));
     let why = match location.spec.access_mode {
         AccessMode::ReadOnly => "is ReadOnly",
-        AccessMode::ReadWrite if !is_writable => "cannot be written at present",
+        AccessMode::ReadWrite if !is_writable => "is not writable right now",
         AccessMode::ReadWrite if status.and_then(|status| status.conditional_writes) != Some(true) => {
-            "has not proven that it supports conditional writes (create only if absent, also under concurrent requests)"
+            "is not verified to support conditional writes (create only if absent, even with concurrent requests)"
         }
         AccessMode::ReadWrite => return None,
     };
@@ -270,7 +275,7 @@ fn coordination(grounds: &PlanInput<'_>, observed: &ObservedRestore<'_>) -> Opti
     let refusal = refusal.filter(|_| !is_writable && location.spec.access_mode == AccessMode::ReadWrite);
     let cause = refusal.map(|refusal| format!(", or fix the location: {}", refusal.message)).unwrap_or_default();
     let words = format!(
-        "location {name} {why}, so the masters cannot coordinate the restore there: name another one in \
+        "location {name} {why}, so the nodes cannot coordinate the restore through it: specify another location in \
          spec.cluster.coordinationRef{cause}"
     );
     Some(Finding::new(FindingKind::CannotCoordinate, words))
@@ -280,7 +285,7 @@ pub(super) fn other_restore_finding(other: &EtcdRestore) -> Option<Finding> {
     let conditions = &other.status.as_ref()?.conditions;
     let is_under_way = is_true(conditions, ConditionType::Approved) && !is_over(conditions);
     let name = other.metadata.name.as_deref().unwrap_or_default();
-    is_under_way.then(|| Finding::new(FindingKind::AnotherRestore, format!("restore {name} is under way")))
+    is_under_way.then(|| Finding::new(FindingKind::AnotherRestore, format!("restore {name} is in progress")))
 }
 
 fn old_backup(grounds: &PlanInput<'_>) -> Option<Finding> {
@@ -313,8 +318,8 @@ pub fn safety_backup_finding(is_planned: bool, newer: Option<&str>) -> Option<Fi
     } else {
         let newer = newer?;
         format!(
-            "{newer} is newer: a restore took it as a safety backup of the state that it replaced. To go back to that \
-             state, name that backup"
+            "{newer} is newer: it is the safety backup of the state that an earlier restore replaced. To return to \
+             that state, specify that backup instead"
         )
     };
     Some(Finding::new(FindingKind::SafetyBackup, words))
@@ -327,8 +332,9 @@ const NEAR_QUOTA_PERCENT: u64 = 80;
 pub fn near_quota_warning(size: u64, quota: u64) -> Option<String> {
     (size > quota / 100 * NEAR_QUOTA_PERCENT).then(|| {
         format!(
-            "the backup's database takes {}, and etcd's quota is {}: the restored data may fill it, and then etcd \
-             takes no writes. Raise --quota-backend-bytes in etcd's manifest on every master first",
+            "the backup's database size is {}, and etcd's quota is {}: if the restored data fills the quota, etcd \
+             accepts no writes. Before you restore, increase --quota-backend-bytes in etcd's manifest on every \
+             control-plane node",
             Quantity::human(size),
             Quantity::human(quota)
         )
@@ -344,8 +350,8 @@ fn near_quota(master: &ListedMaster<'_>, size: i64) -> Option<Finding> {
 fn no_safety(request: &ClusterRestore) -> Option<Finding> {
     match request.safety_backup {
         SafetyBackup::Skip => {
-            let words = "no safety backup is taken of the current state: afterwards only the old data that stays on \
-                         each master can bring it back";
+            let words = "no safety backup of the current state will be taken: after the restore, only the old data \
+                         that is kept on each control-plane node can bring that state back";
             Some(Finding::new(FindingKind::NoSafetyBackup, words))
         }
         SafetyBackup::Required | SafetyBackup::BestEffort => None,
@@ -355,9 +361,9 @@ fn no_safety(request: &ClusterRestore) -> Option<Finding> {
 fn workers_by_hand(request: &ClusterRestore, observed: &ObservedRestore<'_>) -> Option<Finding> {
     match request.restart_kubelets {
         RestartKubelets::All if !observed.may_restart_workers => {
-            let words = "spec.cluster.restartKubelets is All, but the operator may not restart the kubelets of \
-                         workers: set workers.restart.enabled in the chart's values, or restart them yourself \
-                         afterwards, one after another; status.workers shows which are back";
+            let words = "spec.cluster.restartKubelets is All, but the operator is not allowed to restart kubelets on \
+                         worker nodes: set workers.restart.enabled in the chart's values, or restart them manually \
+                         after the restore, one at a time. status.workers shows which workers have reconnected";
             Some(Finding::new(FindingKind::WorkersByHand, words))
         }
         RestartKubelets::All | RestartKubelets::ControlPlane | RestartKubelets::None => None,
@@ -377,8 +383,8 @@ fn volumes(volumes: Option<&AffectedVolumes>) -> Finding {
     let words = "persistent volumes are not restored: their contents stay as they are now";
     let more = volumes.map(|AffectedVolumes { missing_after, reappear }| {
         format!(
-            "; {} created since the backup will be unknown to Kubernetes, {} deleted since will reappear as objects \
-             (plan.persistentVolumes)",
+            "; {} created since the backup will be unknown to Kubernetes, and {} deleted since the backup will come \
+             back as objects only (see plan.persistentVolumes)",
             missing_after.len(),
             reappear.len()
         )

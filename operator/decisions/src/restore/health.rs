@@ -36,7 +36,7 @@ impl RestoreEvaluation<'_> {
         let shown = find(&self.status.conditions, ConditionType::ClusterHealthy);
         let shown = shown.and_then(|condition| Reason::parse(&condition.reason));
         let Some(ended) = self.told().filter(|told| told.is_restored()).and_then(|told| told.ended_at()) else {
-            let message = "another restore followed before the checks were finished";
+            let message = "another restore ran before the checks finished";
             let condition = unknown(Reason::ChecksIncomplete, message.to_owned());
             return (shown == Some(Reason::Pending)).then_some(HealthUpdate { condition, recheck_after: None });
         };

@@ -143,7 +143,7 @@ impl KubeletRestartInput<'_> {
             Some(KubeletPodState::Waiting(words)) => {
                 format!("the pod that restarts its kubelet has not finished: {words}")
             }
-            None => "the pod that should restart its kubelet was not found; the operator's log says why".to_owned(),
+            None => "the pod that should restart its kubelet was not found; check the operator's log".to_owned(),
         };
         if self.now < after(since, TURN) { restarts.clone() } else { stopped(restarts, &why, self.now) }
     }
@@ -168,7 +168,7 @@ impl KubeletRestartInput<'_> {
         }
         let is_looked_at = self.seen.is_some_and(|seen| seen.node == next.node);
         if !is_looked_at && self.now >= after(self.ended, RECENT) {
-            let why = format!("the state of {} cannot be read; the operator's log says why", next.node);
+            let why = format!("cannot read the state of node {}; check the operator's log", next.node);
             return stopped(restarts, &why, self.now);
         }
         if !is_looked_at || self.now < after(self.ended, FIRST_WORD) {
@@ -208,7 +208,7 @@ impl RestoreEvaluation<'_> {
     pub(super) fn continue_restarts(&mut self, ended: Timestamp) {
         if !self.observed.may_restart_workers {
             self.leave_restarts(
-                "the operator is no longer allowed to restart them (workers.restart.enabled in the chart's values)",
+                "the operator is no longer allowed to restart kubelets (workers.restart.enabled in the chart's values)",
             );
         }
         self.yield_restarts();
@@ -233,7 +233,7 @@ impl RestoreEvaluation<'_> {
         let mut tales =
             self.observed.members.iter().filter_map(|seen| seen.member.status.as_ref()?.facts.last_restore.as_ref());
         if tales.any(is_later) {
-            self.leave_restarts("the restarts were stopped because a later restore followed");
+            self.leave_restarts("the restarts were stopped because another restore ran in the meantime");
         }
     }
 
@@ -275,24 +275,25 @@ impl RestoreEvaluation<'_> {
 pub(super) fn describe_restarts(restarts: &KubeletRestarts) -> String {
     let KubeletRestarts { restarted, node_name, start_time: _, skipped, completion_time, problem } = restarts;
     if completion_time.is_none() {
-        return "The kubelets of workers are being restarted one after another: status.workers.restarts shows the \
-                progress"
+        return "The kubelets on worker nodes are being restarted one at a time: status.workers.restarts shows the \
+            progress"
             .to_owned();
     }
-    let mut words = format!("Kubelets of workers that were restarted: {restarted}");
+    let mut words = format!("Kubelets restarted on worker nodes: {restarted}");
     if !skipped.is_empty() {
         let skipped: Vec<&str> = skipped.iter().map(NodeName::as_str).collect();
         words += &format!("; skipped because their lease is not renewed or they are not Ready: {}", skipped.join(", "));
     }
     match (problem, node_name) {
         (None, _) if skipped.is_empty() => words,
-        (None, _) => words + ". Run `systemctl restart kubelet` there once they are back",
+        (None, _) => words + ". Run `systemctl restart kubelet` on the skipped nodes when they are available again",
         (Some(problem), Some(node)) => format!(
-            "{words}. The restarts went in order of node names and stopped at {node}: {problem}. Fix that, then run \
-             `systemctl restart kubelet` there and on all workers that follow by name, one after another"
+            "{words}. The restarts run in order of node names, and stopped at {node}: {problem}. Fix the cause, then \
+             run `systemctl restart kubelet` on that node and on every worker whose name sorts after it, one at a \
+             time"
         ),
         (Some(problem), None) => {
-            format!("{words}; {problem}. Run `systemctl restart kubelet` on each worker, one after another")
+            format!("{words}; {problem}. Run `systemctl restart kubelet` on each worker node, one at a time")
         }
     }
 }

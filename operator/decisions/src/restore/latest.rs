@@ -95,7 +95,7 @@ impl<'r> LatestRequest<'r> {
         (is_outdated && is_used).then(|| {
             format!(
                 "the newest backup is unknown, because location {name} could not be listed since the last restore: \
-                 {failure}. Fix the location, or name a backup"
+                 {failure}. Fix the location, or specify a backup by name"
             )
         })
     }

@@ -59,8 +59,8 @@ impl RestoreEvaluation<'_> {
             // No step is in progress any more.
             self.status.step = None;
             let words = format!(
-                "the cluster was restored at {restored}, and this EtcdRestore is older than that; raise spec.attempt \
-                 to run it anyway"
+                "the cluster was restored at {restored}, and this EtcdRestore is older than that restore; increase \
+                 spec.attempt to run it anyway"
             );
             return self.fail(Reason::Superseded, words);
         }
@@ -68,7 +68,7 @@ impl RestoreEvaluation<'_> {
             return self.run();
         }
         if self.spec().cancel {
-            let words = "cancelled before the restore started; nothing was touched. To run it after all, raise \
+            let words = "cancelled before the restore started; nothing was changed. To run it again, increase \
                          spec.attempt and set spec.cancel to false";
             return self.fail(Reason::Cancelled, words.to_owned());
         }

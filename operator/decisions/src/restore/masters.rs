@@ -56,7 +56,10 @@ pub(super) fn classify_masters<'o>(
             Some(listed) => masters.lost.push(ListedMaster { node: node.clone(), listed, seen: own }),
             None => masters.findings.push(Finding::new(
                 FindingKind::UnknownMember,
-                format!("{node} is named as lost, but has no member in etcd: create the EtcdRestore again without it"),
+                format!(
+                    "{node} is listed as lost, but has no member in etcd: create the EtcdRestore again without this \
+                     node in spec.cluster.lost"
+                ),
             )),
         }
     }
@@ -73,8 +76,8 @@ pub(super) fn classify_masters<'o>(
             None => masters.findings.push(Finding::new(
                 FindingKind::UnknownMember,
                 format!(
-                    "no agent has reported the master of member {} ({}): start the agent there, or, if that master is \
-                     destroyed, create the EtcdRestore again with its node name in spec.cluster.lost",
+                    "no agent has reported from the node of member {} ({}): start the agent on that node. If the node \
+                     is destroyed, create the EtcdRestore again with its node name in spec.cluster.lost",
                     listed.name,
                     listed.peer_urls.join(", ")
                 ),

@@ -20,9 +20,9 @@ pub(super) fn member_advice(plan: &RestorePlan, member: &MemberPlan) -> String {
     let kinds: Vec<&str> = plan.warnings.iter().map(|line| kind_of(line)).collect();
     let warnings = if kinds.is_empty() { String::new() } else { format!(" Note the warnings: {}.", kinds.join(", ")) };
     format!(
-        "the member of {node_name} ({state}) would leave the cluster and join again empty, then copy the data from \
-         the others{size}. The API server of {node_name} is down meanwhile. {quorum}.{warnings} Read status.plan; to \
-         start, copy status.plan.approvalCode ({}) into spec.approval",
+        "the etcd member on {node_name} ({state}) would leave the cluster, rejoin without data, and then copy the data \
+         from the other members{size}. The API server on {node_name} would be down during that time. \
+         {quorum}.{warnings} Review status.plan. To start, copy status.plan.approvalCode ({}) into spec.approval",
         plan.approval_code.as_deref().unwrap_or_default()
     )
 }
@@ -83,17 +83,17 @@ impl RestoreEvaluation<'_> {
         let mut words = match (&self.status.step, nodes.first().and_then(|node| node.message.as_ref())) {
             (Some(step), Some(message)) => format!("step {step}: {message}"),
             (Some(step), None) => format!("step {step}"),
-            (None, _) => "the agent on its master is re-initialising the member".to_owned(),
+            (None, _) => "the agent on the node is re-initialising the member".to_owned(),
         };
         if let Some(node) = node.filter(|_| self.observed.execution_unchanged_for >= SILENCE) {
             words += &format!(
-                "; {}. If the master is running, the re-initialisation continues there without the agent; if it is \
-                 lost, delete this EtcdRestore and remove its member from etcd",
+                "; {}. If the node is running, the re-initialisation continues there without the agent. If the node is \
+                 lost, delete this EtcdRestore and remove the node's member from etcd",
                 silent_words(&node)
             );
         }
         if is_cancelled {
-            words += "; it is being cancelled, which works only until the member has been removed from etcd";
+            words += "; cancellation requested, which has no effect if the member has already been removed from etcd";
         }
         ConditionsUpdate::Shown { shown: self.shown_running(words), look_again: Some(SILENCE) }
     }
@@ -115,14 +115,15 @@ impl RestoreEvaluation<'_> {
 
     /// Nothing became of it, and nothing was lost by it.
     fn left_as_it_was(&mut self, why: &str) -> ConditionsUpdate {
-        let words = format!("the member is as it was before; raise spec.attempt to try again. {why}");
+        let words = format!("the member is unchanged; increase spec.attempt to try again. {why}");
         self.put_back(words, false)
     }
 }
 
 fn silent_words(node: &NodeName) -> String {
     format!(
-        "the agent on {node} is silent: is the node up, is it a master of this cluster, and does its agent's pod \
-         run? Without an agent: `lifeboat etcd reinitialize` on {node}"
+        "the agent on {node} is not reporting: check that the node is up, that it is a control-plane node of this \
+         cluster, and that its agent pod is running. To repair the member without an agent, run `lifeboat member \
+         repair` on {node}"
     )
 }

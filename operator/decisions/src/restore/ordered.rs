@@ -38,7 +38,7 @@ impl RestoreEvaluation<'_> {
         let is_cancelled = self.spec().cancel;
         if let Some(error) = self.own_result().and_then(|result| result.error.clone()) {
             let reason = if is_cancelled { Reason::Cancelled } else { error.reason() };
-            return self.fail(reason, format!("the order was not written: {}", error.message));
+            return self.fail(reason, format!("the restore request could not be written: {}", error.message));
         }
         if let Some(OrderReport { restore_id, bump_to }) = self.own_result().and_then(|result| result.order.clone()) {
             self.status.restore_id = Some(restore_id);
@@ -51,8 +51,8 @@ impl RestoreEvaluation<'_> {
         let bounds = SignedDuration::from_secs(stage_seconds.saturating_add(outage_seconds));
         let deadline = after(after(assignment.time.0, bounds), TO_BE_TOLD);
         if self.now >= deadline {
-            let words = "no master has reported how the restore ended, and its deadline has passed: run `lifeboat \
-                         restore status` on the masters";
+            let words = "the deadline has passed, and no node has reported the outcome of the restore: run `lifeboat \
+                         restore list` on the control-plane nodes";
             return self.fail(Reason::DeadlineExceeded, words.to_owned());
         }
         let progress = self.progress();
@@ -111,7 +111,7 @@ impl RestoreEvaluation<'_> {
     fn words(&self, nodes: &[NodeProgress], is_cancelled: bool) -> String {
         let node = self.assignment().map(|assignment| assignment.node_name.to_string()).unwrap_or_default();
         let mut words = match &self.status.step {
-            None => format!("the agent on {node} writes the order; nothing is touched yet"),
+            None => format!("the agent on {node} is writing the restore request; nothing has been changed yet"),
             Some(step) => {
                 let at = |node: &NodeProgress| node.step.as_ref() == Some(step);
                 let mut last: Vec<&str> =
@@ -131,11 +131,11 @@ impl RestoreEvaluation<'_> {
             words += &format!("; {node} has not joined: {why}");
         }
         if is_cancelled {
-            words += "; it is being cancelled, which works until the masters have committed (once the API is down, \
-                      use `lifeboat restore cancel` on a master)";
+            words += "; cancellation requested, which has no effect if the nodes have already committed (if the \
+                      Kubernetes API is down, run `lifeboat restore cancel` on a control-plane node)";
         }
         if self.status.attempt != Some(self.spec().attempt) {
-            words += "; the new spec.attempt begins when this one has ended";
+            words += "; the new spec.attempt starts when the current attempt has finished";
         }
         words
     }

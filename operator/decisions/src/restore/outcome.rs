@@ -121,8 +121,8 @@ impl<'o> RestoreEvaluation<'o> {
         others.next().map(|_| {
             let attempt = self.spec().attempt;
             format!(
-                "an earlier EtcdRestore with this name but another spec already ran as attempt {attempt} ({}); raise \
-                 spec.attempt to {} to run this one",
+                "an earlier EtcdRestore with the same name but a different spec already ran as attempt {attempt} ({}); \
+                 increase spec.attempt to {} to run this one",
                 told.newest.outcome,
                 attempt.saturating_add(1)
             )
@@ -147,9 +147,13 @@ impl<'o> RestoreEvaluation<'o> {
         let from = backup.map(|backup| format!(" from backup {}", backup.backup_id)).unwrap_or_default();
         let revision =
             self.status.restored_revision.map(|revision| format!(" at revision {revision}")).unwrap_or_default();
-        let outage =
-            self.status.outage_seconds.map(|seconds| format!("; the API was away for {seconds} s")).unwrap_or_default();
-        let words = format!("etcd was restored{from}{revision} on {} of {total} masters{outage}", tales.len());
+        let outage = self
+            .status
+            .outage_seconds
+            .map(|seconds| format!("; the Kubernetes API was down for {seconds} s"))
+            .unwrap_or_default();
+        let words =
+            format!("etcd was restored{from}{revision} on {} of {total} control-plane nodes{outage}", tales.len());
         let words = with_more(words, &newest.message) + &workers::describe_workers(self.status.workers.as_ref());
         // An object that was created again after the restore has no plan.
         let is_undo = newest.backup_id.as_ref().is_some_and(|id| undo::is_safety_backup(&self.observed.members, id));
@@ -174,8 +178,8 @@ impl<'o> RestoreEvaluation<'o> {
         let RestoreReports { ended: _, newest, tales } = told;
         self.status.decision = Some("Rollback".to_owned());
         let words = format!(
-            "nothing was restored: the old data is back in place on {} of {total} masters; raise spec.attempt to try \
-             again",
+            "nothing was restored: the old data is back in place on {} of {total} control-plane nodes; increase \
+             spec.attempt to try again",
             tales.len()
         );
         self.put_back(with_more(words, &newest.message), is_shown)

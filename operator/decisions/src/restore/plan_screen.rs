@@ -16,9 +16,10 @@ pub fn write_plan(screen: &mut ScreenText, name: &str, plan: &RestorePlan, now: 
         Some(member) => member_part(screen, name, member),
         None => cluster_part(screen, name, plan, now),
     }
-    for (heading, mark, lines) in
-        [("Before you approve:", "  note  ", &plan.warnings), ("Solve these first:", "  WRONG ", &plan.blockers)]
-    {
+    for (heading, mark, lines) in [
+        ("Review these warnings before you approve:", "  warning ", &plan.warnings),
+        ("Fix these blockers first:", "  BLOCKER ", &plan.blockers),
+    ] {
         if !lines.is_empty() {
             screen.gap();
             screen.paragraph(heading);
@@ -29,12 +30,12 @@ pub fn write_plan(screen: &mut ScreenText, name: &str, plan: &RestorePlan, now: 
 
 fn member_part(screen: &mut ScreenText, name: &str, member: &MemberPlan) {
     let MemberPlan { node_name, member_id: _, state, quorum, database_size, free } = member;
-    screen.paragraph(&format!("{name}: the member on {node_name} is re-initialised from the other members."));
+    screen.paragraph(&format!("{name}: the etcd member on {node_name} will be re-initialised from the other members."));
     screen.gap();
-    screen.item("  now       ", state);
-    screen.item("  others    ", quorum);
+    screen.item("  state     ", state);
+    screen.item("  quorum    ", quorum);
     if let (Some(size), Some(free)) = (database_size, free) {
-        screen.item("  room      ", &format!("{size} are needed, {free} are free"));
+        screen.item("  disk      ", &format!("{size} needed, {free} free"));
     }
 }
 
@@ -48,30 +49,31 @@ fn cluster_part(screen: &mut ScreenText, name: &str, plan: &RestorePlan, now: Ti
         nodes.sort();
         nodes.join(", ")
     };
-    screen.paragraph(&format!("{name}: everything in etcd goes back to what it was when the backup was taken."));
+    screen.paragraph(&format!("{name}: all data in etcd will be reverted to its state at the time of the backup."));
     screen.gap();
     screen.item("  backup    ", &format!("{} in {}{taken}", backup.backup_id, backup.location));
-    screen.item("  masters   ", &nodes(&plan.members));
+    screen.item("  nodes     ", &nodes(&plan.members));
     if !plan.lost.is_empty() {
-        screen.item("  lost      ", &format!("{}: wipe them before they are powered on", nodes(&plan.lost)));
+        screen.item("  lost      ", &format!("{}: wipe these nodes before you power them on", nodes(&plan.lost)));
     }
     let undone = match plan.data_loss.as_ref().map(|loss| loss.revisions) {
-        Some(revisions) => format!("{revisions} revisions of changes"),
-        None => "everything since then; etcd is not serving, so it was not counted".to_owned(),
+        Some(revisions) => format!("all changes since the backup ({revisions} revisions)"),
+        None => "all changes since the backup (not counted, because etcd is not serving)".to_owned(),
     };
-    screen.item("  undone    ", &undone);
+    screen.item("  data loss ", &undone);
     if let Some(first) = plan.bump_to {
-        screen.item("  revisions ", &format!("go on from {first}"));
+        screen.item("  revisions ", &format!("continue from {first} after the restore"));
     }
     if let Some(seconds) = plan.estimated_outage_seconds {
-        screen.item("  outage    ", &format!("the API is away for about {seconds} s"));
+        screen.item("  outage    ", &format!("the Kubernetes API will be down for about {seconds} s"));
     }
     changes(screen, plan);
     write_settings(screen, &plan.reverted_settings);
     if let Some(volumes) = &plan.persistent_volumes {
-        for (words, names) in
-            [("lose their objects", &volumes.missing_after), ("come back without their contents", &volumes.reappear)]
-        {
+        for (words, names) in [
+            ("Kubernetes will no longer know (created since the backup)", &volumes.missing_after),
+            ("will come back as objects only, without their contents (deleted since the backup)", &volumes.reappear),
+        ] {
             if !names.is_empty() {
                 screen.gap();
                 screen.paragraph(&format!("Persistent volumes that {words}: {}", names.join(", ")));
@@ -85,7 +87,7 @@ fn write_settings(screen: &mut ScreenText, settings: &[RevertedSetting]) {
         return;
     }
     screen.gap();
-    screen.paragraph("Lifeboat settings that are reverted (now -> after the restore):");
+    screen.paragraph("Lifeboat settings that will be reverted (now -> after the restore):");
     settings.iter().for_each(|setting| screen.item("  - ", &describe_setting(setting)));
 }
 
@@ -100,8 +102,13 @@ fn changes(screen: &mut ScreenText, plan: &RestorePlan) {
     };
     let rows: Vec<[String; 4]> = changes.iter().take(SHOWN).map(row).collect();
     screen.gap();
-    screen.table(["RESOURCE", "VANISH", "COME BACK", "AS BEFORE"], &rows);
+    screen.paragraph("Objects that the restore will change:");
+    screen.table(["RESOURCE", "REMOVED", "BROUGHT BACK", "REVERTED"], &rows);
     if changes.len() > SHOWN {
-        screen.paragraph(&format!("and {} more resources (-o yaml)", changes.len() - SHOWN));
+        screen.paragraph(&format!("and {} more resource types (-o yaml shows all)", changes.len() - SHOWN));
     }
+    screen.gap();
+    screen.item("  REMOVED       ", "objects created since the backup: they will disappear");
+    screen.item("  BROUGHT BACK  ", "objects deleted since the backup: they will come back");
+    screen.item("  REVERTED      ", "objects modified since the backup: they will lose those changes");
 }

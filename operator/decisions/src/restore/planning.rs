@@ -108,10 +108,8 @@ impl RestoreEvaluation<'_> {
             Some(result) => match compose(self, &assignment, result) {
                 Some(plan) => self.planned(draft, &assignment, plan),
                 None => {
-                    let words = format!(
-                        "the agent on {} returned no plan for what the EtcdRestore asks for",
-                        assignment.node_name
-                    );
+                    let words =
+                        format!("the agent on {} returned no plan for the requested restore", assignment.node_name);
                     self.failed(&assignment, &TaskError::new(Reason::SnapshotFailed, words))
                 }
             },
@@ -146,7 +144,7 @@ impl RestoreEvaluation<'_> {
             Some(_) => {
                 format!("the plan is out of date: the agent on {node} is checking the backup and the cluster again")
             }
-            None => format!("the agent on {node} is checking the backup and the cluster; nothing is touched"),
+            None => format!("the agent on {node} is checking the backup and the cluster; nothing has been changed"),
         };
         let outcome = ReadyState::waiting(Reason::Planning, words);
         self.waits(&outcome, left)
@@ -162,7 +160,7 @@ impl RestoreEvaluation<'_> {
             self.assign(next.clone(), Task::Plan);
             return self.under_way(&next);
         }
-        let words = format!("no plan could be made on {node}: {}", error.message);
+        let words = format!("planning failed on {node}: {}", error.message);
         let outcome = if is_permanent(reason) {
             ReadyState::failed(reason, words)
         } else {
@@ -242,7 +240,8 @@ impl RestoreEvaluation<'_> {
             (Reason::AwaitingApproval, advice(plan))
         } else {
             let words = format!(
-                "spec.approval is {approval:?}, but the current plan has the code {code}: nothing starts. {}",
+                "spec.approval is {approval:?}, but the code of the current plan is {code}, so the restore does not \
+                 start. {}",
                 advice(plan)
             );
             (Reason::ApprovalMismatch, words)
@@ -261,8 +260,9 @@ impl RestoreEvaluation<'_> {
     /// Approved as it is at this moment: the one order.
     fn order(&mut self, plan: &RestorePlan, assignment: &Assignment) -> ConditionsUpdate {
         if !self.is_heard() {
-            let words = "the plan was approved; waiting for a new heartbeat of an agent, which shows whether this \
-                         cluster was restored meanwhile. If this lasts, compare the clocks of operator and masters";
+            let words = "the plan was approved; waiting for a new heartbeat from an agent, to confirm that the cluster \
+                         was not restored in the meantime. If this message persists, compare the clocks of the \
+                         operator and the control-plane nodes";
             return Self::held_back(Reason::AgentUnavailable, words);
         }
         let bound = Some(&assignment.node_name).filter(|node| self.is_fresh(node)).cloned();
@@ -271,7 +271,7 @@ impl RestoreEvaluation<'_> {
             Err(words) => return Self::held_back(Reason::NoHealthyMember, &words),
         };
         let code = plan.approval_code.as_deref().unwrap_or_default();
-        let words = format!("the plan {code} was approved; the agent on {node} starts the restore");
+        let words = format!("the plan {code} was approved; the agent on {node} is starting the restore");
         self.events.push(EventDraft::new(EventReason::RestoreApproved, words));
         self.assign(node, Task::Order);
         self.run()
@@ -300,18 +300,19 @@ fn advice(plan: &RestorePlan) -> String {
     let loss = plan.data_loss.clone().unwrap_or_default();
     let span = match (&loss.from, &loss.to) {
         (Some(from), Some(to)) => {
-            format!(" ({} before the plan was made)", human_duration(to.0.duration_since(from.0)))
+            format!(" ({} before the plan was created)", human_duration(to.0.duration_since(from.0)))
         }
         (Some(_) | None, Some(_) | None) => String::new(),
     };
-    let taken = loss.from.as_ref().map(|from| format!(" of {}{span}", from.0)).unwrap_or_default();
+    let taken = loss.from.as_ref().map(|from| format!(", taken at {}{span}", from.0)).unwrap_or_default();
     let kinds: Vec<&str> = plan.warnings.iter().map(|line| kind_of(line)).collect();
     let warnings = if kinds.is_empty() { String::new() } else { format!(" Note the warnings: {}.", kinds.join(", ")) };
-    let lost = if plan.lost.is_empty() { String::new() } else { format!(" without {} lost ones,", plan.lost.len()) };
+    let lost =
+        if plan.lost.is_empty() { String::new() } else { format!(" (lost nodes left out: {})", plan.lost.len()) };
     format!(
-        "all of etcd would go back to backup {}{taken}: {} revisions of changes would be lost. {} masters are \
-         restored together,{lost} and the API is away for about {} s.{warnings} Read status.plan; to start, copy \
-         status.plan.approvalCode ({}) into spec.approval",
+        "all data in etcd would be reverted to backup {}{taken}: {} revisions of changes would be lost. {} \
+         control-plane nodes would be restored together{lost}, and the Kubernetes API would be down for about {} \
+         s.{warnings} Review status.plan. To start, copy status.plan.approvalCode ({}) into spec.approval",
         backup.backup_id,
         loss.revisions,
         plan.members.len(),
@@ -322,5 +323,5 @@ fn advice(plan: &RestorePlan) -> String {
 
 /// A plan with blockers in words.
 fn refusal(plan: &RestorePlan) -> String {
-    format!("the plan has blockers; it is made again once they are fixed. {}", plan.blockers.join("; "))
+    format!("the plan has blockers, and is updated automatically after you fix them. {}", plan.blockers.join("; "))
 }

@@ -81,7 +81,8 @@ pub fn settings_finding(settings: &[RevertedSetting], command: &str) -> Option<F
     let named: Vec<String> = objects.iter().take(NAMED_OBJECTS).map(|name| shorten(name, LONGEST_ITEM)).collect();
     let more = if objects.len() > named.len() { " and more" } else { "" };
     let message = format!(
-        "the restore also reverts Lifeboat's own settings in {}{more}. To keep the current ones, run `{command}` afterwards",
+        "the restore also reverts Lifeboat's own settings in {}{more}. To keep the current settings, run `{command}` \
+         after the restore",
         named.join(", ")
     );
     (!settings.is_empty()).then(|| Finding::new(FindingKind::SettingsReverted, message))

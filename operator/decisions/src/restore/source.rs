@@ -142,9 +142,9 @@ fn none(
     }
     if let Some(ArchiveReference { location_ref, backup_id }) = archive {
         return missing(format!(
-            "location {} has no good archive {backup_id} according to the EtcdBackup objects, which are updated from \
-             the location every ten minutes. For an archive of another cluster, set annotation {}: <UID of its \
-             kube-system>",
+            "location {} has no usable backup {backup_id} according to the EtcdBackup objects, which are updated from \
+             the location every ten minutes. To restore a backup of another cluster, set the annotation {}: <UID of \
+             that cluster's kube-system namespace>",
             location_ref.name,
             label::ALLOW_OTHER_CLUSTER
         ));
@@ -154,7 +154,7 @@ fn none(
         None => format!("in location {}", place.unwrap_or_default()),
     };
     let limit = latest.and_then(|latest| latest.not_after.as_ref());
-    let until = limit.map(|time| format!(" of {} or before", time.0)).unwrap_or_default();
+    let until = limit.map(|time| format!(" taken at or before {}", time.0)).unwrap_or_default();
     let safety = candidates
         .iter()
         .filter(|backup| backup.is_safety())
@@ -162,12 +162,12 @@ fn none(
         .max();
     let named = safety.map(|name| {
         format!(
-            ". {name} is the safety backup of an earlier restore: name it in backupRef if you want the state from \
+            ". {name} is the safety backup of an earlier restore: specify it in backupRef if you want the state from \
              just before that restore"
         )
     });
     missing(format!(
-        "there is no good backup {of}{until}; `kubectl get etcdb` lists the backups{}",
+        "there is no usable backup {of}{until}; `kubectl get etcdb` lists the backups{}",
         named.unwrap_or_default()
     ))
 }
@@ -181,5 +181,5 @@ fn not_good(backup: &EtcdBackup, name: &str) -> RestoreSourceLookup {
     let ready = find(conditions, ConditionType::Ready);
     let words = ready
         .map_or("it has no Ready condition yet".to_owned(), |ready| format!("{}: {}", ready.reason, ready.message));
-    RestoreSourceLookup::Missing(Reason::ArchiveMissing, format!("backup {name} cannot be restored from: {words}"))
+    RestoreSourceLookup::Missing(Reason::ArchiveMissing, format!("backup {name} cannot be restored: {words}"))
 }

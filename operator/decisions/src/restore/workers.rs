@@ -46,16 +46,17 @@ impl RestoreEvaluation<'_> {
 
 pub(super) fn describe_workers(workers: Option<&WorkersStatus>) -> String {
     let Some(WorkersStatus { total, back, silent, restarts }) = workers else {
-        return ". Restart the kubelets of the workers, one after another".to_owned();
+        return ". Restart the kubelet on each worker node, one at a time".to_owned();
     };
     let silent: Vec<&str> = silent.iter().map(NodeName::as_str).collect();
     let silent =
         if silent.is_empty() { String::new() } else { format!("; no lease renewed by: {}", silent.join(", ")) };
-    let heard = format!(". {back} of {total} workers renew their leases again{silent}");
+    let heard = format!(". {back} of {total} worker nodes are renewing their leases again{silent}");
     match (restarts, total) {
         (None, 0) => String::new(),
         (None, _) => format!(
-            "{heard}. Their kubelets were not restarted: run `systemctl restart kubelet` on each, one after another"
+            "{heard}. Their kubelets were not restarted: run `systemctl restart kubelet` on each worker node, one at a \
+             time"
         ),
         (Some(restarts), 0) => format!(". {}", kubelets::describe_restarts(restarts)),
         (Some(restarts), _) => format!("{heard}. {}", kubelets::describe_restarts(restarts)),
