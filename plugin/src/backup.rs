@@ -13,7 +13,7 @@ use crate::cli::BackupNowArguments;
 use crate::cluster::{ClusterConnection, ReadableObjects};
 use crate::failure::CommandFailure;
 use crate::output::CommandAnswer;
-use crate::progress::{ProgressMoment, ProgressPrinter, bar};
+use lifeboat_cli::progress::{ProgressMoment, ProgressPrinter, bar};
 
 /// Between two looks.
 const PAUSE: Duration = Duration::from_secs(1);

@@ -9,7 +9,7 @@ use crate::cli::{ConnectionArguments, DiffArguments};
 use crate::failure::CommandFailure;
 use crate::opened_backup::OpenedBackups;
 use crate::output::{CommandAnswer, document};
-use crate::progress::notice;
+use lifeboat_cli::progress::notice;
 
 /// Compares.
 pub async fn run_diff(

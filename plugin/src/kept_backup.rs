@@ -8,7 +8,7 @@ use crate::archives::{pin_of, write_pin};
 use crate::cli::ConnectionArguments;
 use crate::cluster::{ClusterConnection, parse_all};
 use crate::failure::CommandFailure;
-use crate::progress::notice;
+use lifeboat_cli::progress::notice;
 
 /// What the pin says to whoever finds it.
 const REASON: &str = "objects are recovered from it";

@@ -21,7 +21,6 @@ mod open;
 mod opened_backup;
 mod opening;
 mod output;
-mod progress;
 mod recover;
 #[cfg(test)]
 mod reference_tests;

@@ -19,7 +19,7 @@ use crate::cli::ConnectionArguments;
 use crate::cluster::ClusterConnection;
 use crate::connection::connect_for_long;
 use crate::failure::CommandFailure;
-use crate::progress::{ProgressMoment, ProgressPrinter};
+use lifeboat_cli::progress::{ProgressMoment, ProgressPrinter};
 
 /// Labels of agents' pods.
 const AGENTS: &str = "app.kubernetes.io/part-of=lifeboat,app.kubernetes.io/component=agent";

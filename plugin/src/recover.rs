@@ -12,7 +12,7 @@ use crate::failure::CommandFailure;
 use crate::kept_backup::{keep_named_backup, keep_opened_backup};
 use crate::opened_backup::OpenedBackups;
 use crate::output::{CommandAnswer, document};
-use crate::progress::{ProgressMoment, ProgressPrinter, notice};
+use lifeboat_cli::progress::{ProgressMoment, ProgressPrinter, notice};
 
 /// Whom the API server names as the writer of a field.
 const FIELD_MANAGER: &str = "kubectl-lifeboat";

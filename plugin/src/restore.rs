@@ -22,7 +22,7 @@ use crate::cli::{PlanRestoreArguments, PluginRestoreCommand};
 use crate::cluster::{ClusterConnection, parse};
 use crate::failure::CommandFailure;
 use crate::output::{CommandAnswer, document, without_managers};
-use crate::progress::{ProgressMoment, ProgressPrinter};
+use lifeboat_cli::progress::{ProgressMoment, ProgressPrinter};
 use plan_screen::plan_screen;
 use request::request;
 

@@ -53,7 +53,14 @@ fn one_crypto_provider_is_linked() {
 
 #[test]
 fn the_plugin_takes_nothing_of_the_agent() {
-    let shared = ["lifeboat-plugin", "lifeboat-crds", "lifeboat-decisions", "lifeboat-glibc", "lifeboat-recovery"];
+    let shared = [
+        "lifeboat-plugin",
+        "lifeboat-cli",
+        "lifeboat-crds",
+        "lifeboat-decisions",
+        "lifeboat-glibc",
+        "lifeboat-recovery",
+    ];
     for name in dependencies("lifeboat-plugin").iter().filter(|name| name.starts_with("lifeboat-")) {
         assert!(shared.contains(&name.as_str()), "the plugin reaches {name}");
     }

@@ -11,7 +11,7 @@ use super::{PAUSE, newest, ready_words};
 use crate::cluster::ClusterConnection;
 use crate::failure::CommandFailure;
 use crate::output::CommandAnswer;
-use crate::progress::{ProgressMoment, ProgressPrinter};
+use lifeboat_cli::progress::{ProgressMoment, ProgressPrinter};
 
 /// The object of a restore comes back with its outcome within minutes of the API server.
 const LONGEST_ABSENCE: SignedDuration = SignedDuration::from_mins(15);

@@ -28,6 +28,12 @@ impl ProgressMoment {
     }
 }
 
+impl Default for ProgressPrinter {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
 impl ProgressPrinter {
     /// Nothing is shown yet.
     pub fn new() -> Self {
