@@ -18,14 +18,14 @@ pub use self::{
     SnapshotSourceSpec as Source,
 };
 
-/// One backup of etcd: a record of one run, or of an archive found in the bucket.
+/// One backup of etcd: the record of a backup run, or of a backup that was found in a location.
 #[derive(CustomResource, KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[kube(
     group = "etcd.lifeboat.dev",
     version = "v1alpha1",
     kind = "EtcdBackup",
-    doc = "One backup of etcd: a record of one run, or of an archive found in the bucket. Deleting the object \
-           removes the record, never the archive.",
+    doc = "One backup of etcd: the record of a backup run, or of a backup that was found in a location. Deleting \
+           this object removes only the record, and never the backup's files.",
     plural = "etcdbackups",
     namespaced,
     status = "EtcdBackupStatus",
@@ -36,7 +36,7 @@ pub use self::{
     selectable = ".status.phase",
     selectable = ".status.assignment.nodeName",
     validation = Rule::new("self.spec == oldSelf.spec")
-        .message("an EtcdBackup is a record of one run; create a new one")
+        .message("the spec of an EtcdBackup is immutable; create a new EtcdBackup instead")
         .field_path(".spec")
         .reason(Reason::FieldValueForbidden),
     printcolumn(name = "Status", type_ = "string", json_path = ".status.phase"),
@@ -57,22 +57,22 @@ pub use self::{
 #[cfg_attr(test, kube(cel))]
 #[serde(rename_all = "camelCase")]
 pub struct EtcdBackupSpec {
-    /// The EtcdBackupLocation the archive goes to.
+    /// The EtcdBackupLocation in which the backup is stored.
     pub location_ref: ObjectName,
     /// Which etcd member the snapshot is taken from.
     #[serde(default)]
     pub source: SnapshotSourceSpec,
-    /// How the archive is compressed.
+    /// How the backup is compressed.
     #[serde(default)]
     pub compression: Compression,
-    /// What must be verified before the backup counts. Checksum: the snapshot's SHA-256. Content: also the database's
-    /// structure and content hash. Members: also that it matches another member's own hash.
+    /// How thoroughly the backup is verified. Checksum: verify the snapshot's SHA-256. Content: also verify the
+    /// database's structure and content hash. Members: also compare the data with the hash that another member reports.
     #[serde(default)]
     pub verification: VerificationLevel,
     /// Limits on the backup's speed, duration and disk space.
     #[serde(default)]
     pub limits: BackupLimitsSpec,
-    /// How many more attempts follow a failed one, each on another member if there is one.
+    /// Number of retries after a failed attempt. Each retry uses another member, if there is one.
     #[serde(default = "default_backoff_limit")]
     #[schemars(range(min = 0, max = 10))]
     pub backoff_limit: i32,
@@ -159,14 +159,14 @@ impl EtcdBackupSpec {
     }
 }
 
-/// Which member is read.
+/// The etcd member that the snapshot is taken from.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SnapshotSourceSpec {
     /// Which member to prefer: PreferFollower, Leader, or Any (the least recently used).
     #[serde(default)]
     pub member_policy: MemberPolicy,
-    /// Take the snapshot only from the member on this master (the name of its Node).
+    /// Take the snapshot only from the member on the control-plane node with this name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node_name: Option<NodeName>,
 }
@@ -174,21 +174,21 @@ pub struct SnapshotSourceSpec {
 /// Which member is preferred.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum MemberPolicy {
-    /// A follower, to spare the leader; the leader if no other member is healthy.
+    /// A follower, to avoid load on the leader. The leader is used if no other member is healthy.
     #[default]
     PreferFollower,
     /// The leader.
     Leader,
-    /// Whichever was used least recently.
+    /// The member that was used least recently.
     Any,
 }
 
-/// How the archive is compressed.
+/// How the backup is compressed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Compression {
-    /// zstd compression level. Level 1 shrinks a snapshot to about a quarter; higher levels gain little and cost much
-    /// CPU.
+    /// zstd compression level. Level 1 reduces a snapshot to about a quarter of its size. Higher levels save little
+    /// more space, and use much more CPU.
     #[serde(default = "default_zstd_level")]
     #[schemars(range(min = 1, max = 19))]
     pub zstd_level: i32,
@@ -204,15 +204,15 @@ impl Default for Compression {
     }
 }
 
-/// What must be proven before an archive counts.
+/// How thoroughly a backup is verified.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub enum VerificationLevel {
-    /// The SHA-256 at the end of etcd's stream.
+    /// Verify the SHA-256 checksum that etcd appends to the snapshot.
     Checksum,
-    /// Also the structure of the database and its content hash.
+    /// Also verify the structure of the database and its content hash.
     #[default]
     Content,
-    /// Also equal to another member's own hash.
+    /// Also compare the data with the hash that another member reports.
     Members,
 }
 
@@ -227,22 +227,22 @@ impl VerificationLevel {
     }
 }
 
-/// Bounds on time and space.
+/// Limits on a backup's speed, duration and disk space.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct BackupLimitsSpec {
-    /// Read from etcd no faster than this many bytes per second. Absent or 0: no limit.
+    /// Maximum rate at which the snapshot is read from etcd, in bytes per second. If unset or 0, there is no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bytes_per_second: Option<Quantity>,
-    /// Longest time that etcd's read transaction is held, seconds.
+    /// Maximum time that etcd's read transaction stays open, in seconds.
     #[serde(default = "default_transfer_seconds")]
     #[schemars(range(min = 10, max = 86400))]
     pub transfer_seconds: i64,
-    /// Longest time for everything, retries included, seconds; then the backup is Failed.
+    /// Timeout for the whole backup, including retries, in seconds. The backup fails when it is exceeded.
     #[serde(default = "default_timeout_seconds")]
     #[schemars(range(min = 10, max = 604_800))]
     pub timeout_seconds: i64,
-    /// Most disk space on the master for buffering data that has not been uploaded yet.
+    /// Maximum disk space on the control-plane node for buffering data that has not been uploaded yet.
     #[serde(default = "default_spool")]
     pub spool: Quantity,
 }
@@ -270,32 +270,33 @@ impl Default for BackupLimitsSpec {
     }
 }
 
-/// What is known of a backup.
+/// The observed state of a backup.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("default" = crate::schema::status_default()))]
 #[x_kube(validation = Rule::new(crate::work::EXECUTION_IS_ASSIGNED)
     .message(crate::work::EXECUTION_IS_ASSIGNED_MESSAGE))]
 pub struct EtcdBackupStatus {
-    /// Generation the operator last saw; -1 before the first time.
+    /// The generation that the operator last processed; -1 if it has not processed the object yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// Summary for people; later versions may add values. Programs should read the conditions.
+    /// Human-readable summary of the state. Later versions may add values, so scripts should read the conditions
+    /// instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub phase: Option<String>,
-    /// Ready, Complete, Failed, Verified, Pinned.
+    /// Conditions of the types Ready, Complete, Failed, Verified and Pinned.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
-    /// Name of the archive in its location: `yyyymmdd-hhmmss-<8 hex>`.
+    /// ID of the backup, which is its name in the location: `yyyymmdd-hhmmss-<8 hex>`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub backup_id: Option<String>,
-    /// Which master's agent the operator has asked to do which task.
+    /// The current task, and the node whose agent the operator has assigned it to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub assignment: Option<Assignment>,
-    /// Progress and result of that task, written by the agent.
+    /// Progress and result of the assigned task, written by the agent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub execution: Option<Execution<BackupResult>>,
     /// `Safety` if a restore took this backup of the state that it was about to replace. `latest` never selects such a
@@ -303,12 +304,12 @@ pub struct EtcdBackupStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub purpose: Option<String>,
-    /// URL of the manifest.
+    /// URL of the backup's `manifest.json`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 2048))]
     pub archive: Option<String>,
-    /// The master whose member the snapshot is taken from. Later tasks, such as verifying or deleting, do not change
-    /// it.
+    /// The control-plane node on which the snapshot is taken. Later tasks, such as verification or deletion, do not
+    /// change this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node_name: Option<NodeName>,
     /// Name of the etcd member that was read.
@@ -319,79 +320,80 @@ pub struct EtcdBackupStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub etcd_version: Option<String>,
-    /// Version of etcd's storage format, from etcd 3.6 on.
+    /// Version of etcd's storage format. Reported by etcd 3.6 and later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub storage_version: Option<String>,
-    /// etcd's cluster id, 16 hex digits.
+    /// etcd's cluster ID, as 16 hex digits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub cluster_id: Option<String>,
     /// Newest revision in the snapshot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<i64>,
-    /// Hash over every revision in the snapshot, 32 hex digits.
+    /// Hash of all revisions in the snapshot, as 32 hex digits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub content_hash: Option<String>,
     /// Revision up to which the snapshot is compacted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compact_revision: Option<i64>,
-    /// Entries in the database, counting every revision of a key, as `etcdutl snapshot status` of etcd 3.5 does (later
-    /// versions count only live keys).
+    /// Number of entries in the database. Every revision of a key is counted, as in `etcdutl snapshot status` of etcd
+    /// 3.5 (later versions count only live keys).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keys: Option<i64>,
-    /// Size of the snapshot, for people.
+    /// Human-readable size of the snapshot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size: Option<Quantity>,
-    /// Size of the archive in the store, for people.
+    /// Human-readable size of the stored archive.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stored_size: Option<Quantity>,
-    /// Size of the snapshot, bytes.
+    /// Size of the snapshot, in bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size_bytes: Option<i64>,
-    /// Size of the archive in the store, bytes.
+    /// Size of the stored archive, in bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stored_size_bytes: Option<i64>,
-    /// SHA-256 of the snapshot file, 64 hex digits.
+    /// SHA-256 of the snapshot file, as 64 hex digits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub sha256: Option<String>,
-    /// How the archive is encrypted.
+    /// How the backup is encrypted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encryption: Option<crate::location::EncryptionSpec>,
-    /// Alarms that etcd had raised, such as CORRUPT: they are in the snapshot, and a restore brings them back.
+    /// etcd alarms that were active when the backup was taken, such as CORRUPT. They are part of the snapshot, so they
+    /// are active again after a restore.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8), inner(length(max = 64)))]
     pub alarms: Vec<String>,
-    /// The masters' keys and settings in the archive, which `lifeboat rebuild` needs. Absent if saving them is turned
-    /// off.
+    /// Whether the backup includes the control plane's keys and configuration files, which `lifeboat rebuild` needs.
+    /// Absent if backing up these files is disabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub control_plane: Option<crate::control_plane::ControlPlaneFacts>,
-    /// When the first agent began.
+    /// When the first attempt started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start_time: Option<Time>,
-    /// When the archive was complete.
+    /// When the backup completed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub completion_time: Option<Time>,
-    /// From start to completion, seconds.
+    /// Time from start to completion, in seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duration_seconds: Option<i64>,
-    /// durationSeconds for people, such as `42s` or `3m5s`.
+    /// Human-readable form of durationSeconds, such as `42s` or `3m5s`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32))]
     pub duration: Option<String>,
-    /// The level at which the archive was verified, and when.
+    /// The level at which the backup was verified, and when.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verification: Option<ArchiveVerification>,
-    /// Why the run failed.
+    /// Why the backup failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<TaskError>,
     /// Whether the schedule's retention keeps or deletes this backup, and why.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expiry: Option<ArchiveExpiry>,
-    /// Value of the annotation delete-archive that was refused because the backup was pinned. The annotation is ignored
-    /// until it is removed and set again.
+    /// The value of the delete-archive annotation, if the deletion was refused because the backup was pinned. The
+    /// annotation is ignored until you remove it and set it again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub deletion_refused: Option<String>,
@@ -401,78 +403,78 @@ pub struct EtcdBackupStatus {
     pub attempts: Vec<FailedAttempt>,
 }
 
-/// What was proven of an archive, and when.
+/// The level at which a backup was verified, and when.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ArchiveVerification {
     /// The level that was reached: Checksum, Content or Members.
     pub level: VerificationLevel,
-    /// When the archive was verified.
+    /// When the backup was verified.
     pub time: Time,
-    /// Why the requested level was not reached, if it was not.
+    /// Why the requested level was not reached. Absent if it was reached.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shortfall: Option<TaskError>,
 }
 
-/// What retention says of an archive.
+/// The retention decision for a backup.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ArchiveExpiry {
     /// Keep or Expire.
     pub decision: ExpiryDecision,
-    /// Why, such as "daily 2026-11-24".
+    /// The reasons for the decision, such as "daily 2026-11-24".
     #[schemars(length(max = 16), inner(length(max = 256)))]
     pub reasons: Vec<String>,
-    /// Generation of the schedule when this was first decided.
+    /// Generation of the schedule when the decision was first made.
     pub policy_generation: i64,
-    /// The listing of the location on which that decision was based.
+    /// ID of the listing of the location on which the decision was based.
     #[schemars(length(max = 64))]
     pub pass_id: String,
-    /// For Expire: the newest good backups that are kept, one per run. This archive is deleted only after theirs were
-    /// found in the location.
+    /// Set if the decision is Expire: the newest successful backups that are kept, one per run. This backup is deleted
+    /// only after those backups have been found in the location.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(max = 253)))]
     pub remaining: Vec<String>,
 }
 
-/// What retention decided.
+/// Whether retention keeps or deletes a backup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum ExpiryDecision {
-    /// The archive stays.
+    /// The backup is kept.
     Keep,
-    /// The archive goes.
+    /// The backup is deleted.
     Expire,
 }
 
-/// A try that failed.
+/// A failed attempt.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FailedAttempt {
-    /// Number of the attempt, from 1.
+    /// Number of the attempt, starting at 1.
     pub attempt: i32,
-    /// The master on which it ran.
+    /// The control-plane node on which the attempt ran.
     pub node_name: NodeName,
-    /// Why it failed.
+    /// Why the attempt failed.
     pub error: TaskError,
-    /// When the operator learnt of the failure.
+    /// When the operator noticed the failure.
     pub time: Time,
 }
 
-/// Result of a task on a backup: what that task yields, or an error.
+/// Result of a task on a backup: either the task's output or an error.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[x_kube(validation = Rule::new("[has(self.archive), has(self.verification), has(self.pin), \
                                  has(self.deletion), has(self.error)].exists_one(x, x)")
-    .message("a result is exactly one of archive, verification, pin, deletion, error"))]
+    .message("a result must have exactly one of archive, verification, pin, deletion, error"))]
 pub struct BackupResult {
-    /// Backup and Import: the archive that was written or found.
+    /// Result of a Backup or Import task: the backup that was written or found.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub archive: Option<ArchiveFacts>,
-    /// Verify: the result of reading the archive again.
+    /// Result of a Verify task, which reads the backup again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verification: Option<ArchiveVerification>,
-    /// Pin: what `pin.json` says now.
+    /// Result of a Pin task: the current content of `pin.json`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pin: Option<PinFacts>,
-    /// Delete: the archive is gone.
+    /// Result of a Delete task: the backup was deleted from its location.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion: Option<DeletionFacts>,
     /// Why the task failed.
@@ -507,32 +509,32 @@ impl BackupResult {
     }
 }
 
-/// What `pin.json` of a backup says.
+/// The content of a backup's `pin.json`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PinFacts {
-    /// Why the archive is kept for ever; absent where there is no pin.
+    /// Why the backup is pinned. Absent if it is not pinned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub reason: Option<String>,
-    /// When that was written or read.
+    /// When the pin was written or read.
     pub time: Time,
 }
 
-/// An archive that was deleted.
+/// A backup that was deleted from its location.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DeletionFacts {
-    /// When the last of its files was deleted.
+    /// When the last of the backup's files was deleted.
     pub time: Time,
 }
 
-/// What an agent reports of an archive it wrote; the operator copies it to the top level of the status.
+/// An agent's report on a backup that it wrote. The operator copies it to the top level of the status.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ArchiveFacts {
-    /// URL of the manifest.
+    /// URL of the backup's `manifest.json`.
     #[schemars(length(max = 2048))]
     pub archive: String,
-    /// Node whose member was read.
+    /// The control-plane node on which the snapshot was taken.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node_name: Option<NodeName>,
     /// Name of the member that was read.
@@ -541,51 +543,52 @@ pub struct ArchiveFacts {
     /// Version of that member's etcd server.
     #[schemars(length(max = 64))]
     pub etcd_version: String,
-    /// Version of etcd's storage format, from etcd 3.6 on.
+    /// Version of etcd's storage format. Reported by etcd 3.6 and later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub storage_version: Option<String>,
-    /// etcd's cluster id, 16 hex digits.
+    /// etcd's cluster ID, as 16 hex digits.
     #[schemars(length(max = 64))]
     pub cluster_id: String,
-    /// Newest revision in the snapshot. Absent at level Checksum, where the pages were not read.
+    /// Newest revision in the snapshot. Absent at verification level Checksum, which does not read the database.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<i64>,
-    /// Hash over every revision in the snapshot, 32 hex digits. Absent at level Checksum.
+    /// Hash of all revisions in the snapshot, as 32 hex digits. Absent at verification level Checksum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub content_hash: Option<String>,
     /// Revision up to which the snapshot is compacted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compact_revision: Option<i64>,
-    /// Entries in the database, counting every revision of a key.
+    /// Number of entries in the database. Every revision of a key is counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keys: Option<i64>,
-    /// Size of the snapshot, bytes.
+    /// Size of the snapshot, in bytes.
     pub size_bytes: i64,
-    /// Size of the archive, bytes.
+    /// Size of the stored archive, in bytes.
     pub stored_size_bytes: i64,
-    /// SHA-256 of the snapshot file, 64 hex digits.
+    /// SHA-256 of the snapshot file, as 64 hex digits.
     #[schemars(length(max = 64))]
     pub sha256: String,
-    /// When the agent began.
+    /// When the agent started the backup.
     pub start_time: Time,
-    /// When the manifest was written.
+    /// When `manifest.json` was written.
     pub completion_time: Time,
-    /// The level at which the archive was verified, and when.
+    /// The level at which the backup was verified, and when.
     pub verification: ArchiveVerification,
-    /// The age recipients to which the archive is encrypted.
+    /// The age recipients for which the backup is encrypted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encryption: Option<crate::location::EncryptionSpec>,
-    /// What `pin.json` said when the archive was found in the bucket (Import).
+    /// The content of `pin.json` when an Import task found the backup in the location.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pin: Option<PinFacts>,
-    /// Alarms that etcd had raised, such as CORRUPT: they are in the snapshot, and a restore brings them back.
+    /// etcd alarms that were active when the backup was taken, such as CORRUPT. They are part of the snapshot, so they
+    /// are active again after a restore.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8), inner(length(max = 64)))]
     pub alarms: Vec<String>,
-    /// The masters' keys and settings in the archive, which `lifeboat rebuild` needs. Absent if saving them is turned
-    /// off.
+    /// Whether the backup includes the control plane's keys and configuration files, which `lifeboat rebuild` needs.
+    /// Absent if backing up these files is disabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub control_plane: Option<crate::control_plane::ControlPlaneFacts>,
 }

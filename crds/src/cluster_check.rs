@@ -21,7 +21,7 @@ names! {
         Controllers,
         /// Every node is Ready, and its kubelet renews its lease.
         Nodes,
-        /// The API server reaches a kubelet, as `kubectl logs` and `kubectl exec` require.
+        /// The API server can connect to a kubelet, which `kubectl logs` and `kubectl exec` require.
         KubeletAccess,
         /// The backup locations accept writes.
         NextBackup,
@@ -33,7 +33,7 @@ names! {
     ClusterCheckResult {
         /// The check passed.
         Passed,
-        /// The check could not be made.
+        /// The check could not be run.
         NotChecked,
         /// The check has not passed yet, and the cluster may still be starting.
         Pending,
@@ -54,7 +54,7 @@ pub struct ClusterCheck {
     /// What was found.
     #[schemars(length(max = 1024))]
     pub message: String,
-    /// What to do about it.
+    /// How to fix the problem.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub fix: Option<String>,
@@ -78,11 +78,11 @@ impl ClusterCheck {
     }
 }
 
-/// The checks that one node's agent made after a restore.
+/// The checks that one node's agent ran after a restore.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterCheckReport {
-    /// The restore after which the checks were made.
+    /// ID of the restore after which the checks were run.
     #[schemars(length(max = 64))]
     pub restore_id: String,
     /// The latest results.

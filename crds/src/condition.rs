@@ -51,45 +51,46 @@ pub(crate) use names;
 names! {
     /// Types of conditions. `Reconciling` and `Stalled` (kstatus) are present only when True, never both.
     ConditionType {
-        /// The object is as its spec asks.
+        /// The object is in the state that its spec describes.
         Ready,
-        /// Work is in progress: tools should wait.
+        /// Work is in progress. Tools should wait.
         Reconciling,
-        /// It needs your help to become Ready.
+        /// The object cannot become Ready until you fix a problem.
         Stalled,
         /// The backup, restore or recovery succeeded.
         Complete,
-        /// The backup, restore or recovery failed for good.
+        /// The backup, restore or recovery failed permanently.
         Failed,
-        /// The archive was verified at the level asked for.
+        /// The backup was verified at the requested level.
         Verified,
-        /// The archive is never deleted.
+        /// The backup is protected from deletion until you unpin it.
         Pinned,
-        /// The location answered its last probe.
+        /// The last probe of the location succeeded.
         Available,
-        /// The location accepts backups of this installation.
+        /// This installation can write backups to the location.
         Writable,
-        /// A restore reverted retention or encryption, and the location does not follow the restored settings.
+        /// A restore reverted retention or encryption settings. Lifeboat does not apply the restored settings until you
+        /// accept or change them.
         HeldAfterRestore,
         /// The last finished backup of the schedule succeeded.
         LastBackupSucceeded,
-        /// The schedule's newest backup holds all that `lifeboat rebuild` needs.
+        /// The schedule's newest backup contains everything that `lifeboat rebuild` needs.
         Rebuildable,
-        /// The last good backup is younger than the schedule's objective.
+        /// The last successful backup is not older than the schedule's status.objectiveSeconds.
         WithinObjective,
         /// The schedule is suspended.
         Suspended,
-        /// An API server served the backup that the schedule rehearsed last.
+        /// The schedule's last rehearsal succeeded: an API server served the backup.
         Rehearsed,
-        /// The plan can be read.
+        /// The plan is ready for review.
         PlanReady,
         /// The restore's plan was approved.
         Approved,
-        /// The restore put the old data back.
+        /// The restore was rolled back to the old data.
         RolledBack,
-        /// The cluster passed every check after the restore; status.checks has the results.
+        /// The cluster passed every check after the restore. The results are in status.checks.
         ClusterHealthy,
-        /// The restore succeeded, and its safety backup was restored afterwards.
+        /// The restore succeeded, and was later undone by restoring its safety backup.
         Undone,
     }
 }
@@ -97,109 +98,110 @@ names! {
 names! {
     /// Reasons of conditions; also the reasons of failures in `status.failure` and execution results.
     Reason {
-        /// The spec is valid and followed.
+        /// The spec is valid and in effect.
         Accepted,
-        /// Waiting for its turn.
+        /// The work has not started yet.
         Pending,
         /// Work is in progress.
         Running,
-        /// The last attempt failed; another follows.
+        /// The last attempt failed, and will be retried.
         Retrying,
-        /// The archive is being verified.
+        /// The backup is being verified.
         Verifying,
-        /// It succeeded.
+        /// The operation succeeded.
         Succeeded,
         /// The backup was found in the location.
         ImportedFromCatalog,
-        /// The cron expression or the time zone is wrong.
+        /// The cron expression or the time zone is invalid.
         InvalidSchedule,
-        /// The cron expression names a date that does not exist.
+        /// The cron expression specifies a date that does not exist.
         NeverFires,
         /// This version does not support a field that is set.
         NotSupported,
-        /// The API server, a webhook or a quota refuses a write of Lifeboat.
+        /// The API server, an admission webhook or a quota rejected a write by Lifeboat.
         WriteRefused,
-        /// The master's disk or service manager failed.
+        /// A disk or service manager operation failed on the control-plane node.
         HostFailed,
         /// The location does not exist.
         LocationMissing,
-        /// The store cannot be reached, or fails.
+        /// The store is unreachable, or returns errors.
         LocationUnavailable,
         /// The store is full. Old backups are still deleted.
         LocationFull,
         /// The Secret, or a key in it, is missing.
         CredentialsMissing,
-        /// The store refuses access, or its certificate is not trusted.
+        /// The store denied access, or its certificate is not trusted.
         AccessDenied,
-        /// The location belongs to the masters of another installation, so this one cannot write to it.
+        /// The location is owned by the control-plane nodes of another installation, so this installation cannot write
+        /// to it.
         OwnedByAnother,
-        /// There is no valid key to encrypt with.
+        /// There is no valid encryption key.
         EncryptionKeyMissing,
-        /// A file of the control plane is not in the archive.
+        /// A control-plane file is missing from the backup.
         FilesMissing,
-        /// No etcd member is healthy enough to read.
+        /// No etcd member is healthy enough to take a snapshot from.
         NoHealthyMember,
         /// The agent stopped reporting.
         AgentUnavailable,
-        /// etcd did not deliver the snapshot.
+        /// The snapshot could not be read from etcd.
         SnapshotFailed,
-        /// The archive could not be stored.
+        /// The backup could not be written to its location.
         UploadFailed,
-        /// The snapshot or the stored archive is damaged, or members hold different data.
+        /// The snapshot or the stored archive is damaged, or the etcd members have different data.
         VerificationFailed,
-        /// etcd compacted its history while members were compared.
+        /// etcd compacted its history while the members were being compared.
         CompactionMoved,
-        /// The master's disk has too little space to buffer the archive.
+        /// The control-plane node does not have enough free disk space to buffer the backup.
         InsufficientSpool,
-        /// The limits contradict each other or the database's size, so no attempt can succeed.
+        /// The limits conflict with each other or are too low for the size of the database, so no attempt can succeed.
         LimitsTooLow,
-        /// The time limit has passed.
+        /// The operation timed out.
         DeadlineExceeded,
-        /// The archive is no longer in its location.
+        /// The backup's files are no longer in its location.
         ArchiveMissing,
-        /// The archive has changed after it was written.
+        /// The backup's files were modified after they were written.
         ArchiveCorrupt,
-        /// The location holds objects that belong to no backup. They are never deleted.
+        /// The location contains objects that do not belong to any backup. Lifeboat never deletes them.
         ArchiveOrphaned,
-        /// The store has locked the archive against deletion.
+        /// The store has locked the backup against deletion.
         RetentionHeld,
-        /// The annotation etcd.lifeboat.dev/pin keeps the backup for ever.
+        /// The annotation etcd.lifeboat.dev/pin protects the backup from deletion.
         Pinned,
-        /// A restore interrupted it.
+        /// The operation was interrupted, for example by a restore.
         Interrupted,
-        /// A restore brought back an older setting or annotation, which Lifeboat does not follow without confirmation.
+        /// A restore reverted a setting or an annotation. Lifeboat does not apply it without your confirmation.
         RevertedByRestore,
-        /// The plan is being made.
+        /// The plan is being created.
         Planning,
         /// The plan has blockers.
         PlanRefused,
-        /// The plan waits for your approval.
+        /// The plan is waiting for your approval.
         AwaitingApproval,
-        /// The approval is for another plan.
+        /// The approval code does not match the current plan.
         ApprovalMismatch,
         /// The plan was approved.
         Approved,
         /// Another restore is running.
         AnotherRestoreActive,
-        /// This name and attempt already have an outcome.
+        /// A restore with this name and attempt number has already finished.
         AlreadyRestored,
         /// The restore succeeded.
         Restored,
-        /// The old data was put back.
+        /// The restore was rolled back to the old data.
         RolledBack,
-        /// Somebody cancelled it.
+        /// The operation was cancelled.
         Cancelled,
         /// A check of the cluster failed after the restore.
         ChecksFailed,
-        /// No check of the cluster failed after the restore, but some could not be made.
+        /// No check of the cluster failed after the restore, but some checks could not be run.
         ChecksIncomplete,
-        /// A newer object replaced it.
+        /// A newer object replaced this one.
         Superseded,
-        /// It is not known whether the masters' decision to commit or roll back was stored.
+        /// It is unknown whether the nodes' decision to commit or roll back was stored.
         InDoubt,
-        /// The backup could not be opened, or not all of it was served.
+        /// The backup could not be opened, or the API server could not serve all of its objects.
         RehearsalFailed,
-        /// Some or all objects did not come back.
+        /// Some or all objects could not be recovered.
         RecoveryFailed,
     }
 }

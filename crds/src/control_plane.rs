@@ -5,27 +5,27 @@ use serde::{Deserialize, Serialize};
 
 use crate::TaskError;
 
-/// Whether an archive is enough to build the masters again.
+/// Whether a backup contains everything that is needed to rebuild the control-plane nodes.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ControlPlaneFacts {
-    /// How many files of the master it holds.
+    /// Number of control-plane files in the backup.
     pub files: i32,
-    /// What was proven of its keys.
+    /// The checks that the keys in the backup passed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8), inner(length(max = 256)))]
     pub proven: Vec<String>,
-    /// What is missing or wrong. Absent where the archive is enough.
+    /// What is missing or wrong. Absent if the backup contains everything that a rebuild needs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shortfall: Option<TaskError>,
 }
 
-/// The master's files, as `manifest.json` holds them.
+/// The control-plane files, as stored in `manifest.json`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ManifestControlPlane {
-    /// What can be read without a key.
+    /// The information that is not encrypted.
     #[serde(flatten)]
     pub facts: ControlPlaneFacts,
-    /// The files: tar, then zstd, age and base64.
+    /// The files, packed with tar, compressed with zstd, encrypted with age and encoded as base64.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub data: Option<String>,
 }

@@ -15,15 +15,15 @@ pub(crate) const FORMAT_MAJOR: u32 = 1;
 /// Format version that this build writes. Readers accept the same major version and refuse a newer one.
 pub const FORMAT_VERSION: &str = "1.0";
 
-/// A document with what is needed to trust it: `signature` or `mac` over the canonical JSON of `payload`.
+/// A document with the data that authenticates it: a `signature` or `mac` of the canonical JSON of `payload`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Envelope<T> {
-    /// `major.minor`.
+    /// Format version, as `major.minor`.
     pub format_version: String,
     /// The document.
     pub payload: T,
-    /// Key the signature or MAC was made with.
+    /// ID of the key that created the signature or MAC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key_id: Option<String>,
     /// Ed25519 signature, base64.
@@ -38,18 +38,16 @@ pub struct Envelope<T> {
 #[derive(Debug, thiserror::Error)]
 pub enum DocumentError {
     /// Not JSON, or not of the expected shape.
-    #[error("not a readable document: {0}")]
+    #[error("the document is malformed: {0}")]
     Malformed(#[from] serde_json::Error),
     /// Written by a later version.
-    #[error(
-        "format {found} is newer than this program understands ({FORMAT_VERSION}): use a newer version of lifeboat"
-    )]
+    #[error("format {found} is newer than this version supports ({FORMAT_VERSION}): use a newer version of lifeboat")]
     Newer {
         /// What the document says.
         found: String,
     },
     /// A number that canonical JSON would round: it stands for others too, and a signature over it proves nothing.
-    #[error("the number {0} in the document is beyond ±(2^53 - 1) and cannot be signed")]
+    #[error("the number {0} in the document is outside the range ±(2^53 - 1), so it cannot be signed")]
     NotExact(String),
 }
 

@@ -11,7 +11,7 @@ names! {
         BackupScheduled,
         /// An agent started a backup.
         BackupStarted,
-        /// A backup is complete.
+        /// A backup completed successfully.
         BackupSucceeded,
         /// A backup was verified again.
         BackupVerified,
@@ -19,9 +19,9 @@ names! {
         BackupExpired,
         /// A backup was found in the location.
         BackupImported,
-        /// Somebody opened a backup for reading, including every Secret in it.
+        /// A user opened a backup, and can read all of its objects, including Secrets.
         BackupOpened,
-        /// A plan can be read.
+        /// A plan is ready for review.
         PlanReady,
         /// A restore was approved.
         RestoreApproved,
@@ -33,35 +33,37 @@ names! {
         RehearsalSucceeded,
         /// A recovery succeeded.
         RecoverySucceeded,
-        /// A backup failed for good.
+        /// A backup failed permanently.
         BackupFailed,
-        /// An attempt failed; another follows.
+        /// A backup attempt failed, and will be retried.
         BackupRetrying,
         /// A scheduled time passed without a backup.
         ScheduleMissed,
-        /// A scheduled backup was skipped on purpose.
+        /// A scheduled backup was skipped intentionally.
         RunSkipped,
-        /// The cron expression or the time zone is wrong.
+        /// The cron expression or the time zone is invalid.
         InvalidSchedule,
-        /// A location does not answer.
+        /// A location is unavailable.
         LocationUnavailable,
         /// A verification failed.
         VerificationFailed,
-        /// An archive is gone.
+        /// A backup's files are no longer in its location.
         ArchiveMissing,
-        /// More objects than before belong to no backup. They are never deleted.
+        /// A location contains more objects than before that do not belong to any backup. Lifeboat never deletes them.
         ArchiveOrphaned,
-        /// An archive was not deleted: the store has locked it, it is pinned, or the annotation has a wrong value.
+        /// A backup was not deleted because the store has locked it, it is pinned, or the delete-archive annotation has
+        /// the wrong value.
         RetentionHeld,
-        /// A restore reverted retention or encryption, and the location does not follow the restored settings.
+        /// A restore reverted retention or encryption settings. Lifeboat does not apply the restored settings until you
+        /// accept or change them.
         HeldAfterRestore,
         /// A restore's plan has blockers.
         PlanRefused,
         /// A restore failed.
         RestoreFailed,
-        /// A restore put the old data back.
+        /// A restore was rolled back to the old data.
         RestoreRolledBack,
-        /// After a restore, some kubelets of workers were not restarted.
+        /// After a restore, the kubelets of some worker nodes were not restarted.
         KubeletsNotRestarted,
         /// A rehearsal failed.
         RehearsalFailed,

@@ -14,65 +14,68 @@ use crate::restore::{ClusterRestore, EtcdRestoreSpec, Finding, PlannedMember, Re
 names! {
     /// Kinds of findings.
     FindingKind {
-        /// The agent of a master has not reported lately.
+        /// The agent on a control-plane node has not reported recently.
         AgentSilent,
-        /// A master cannot take part.
+        /// A control-plane node cannot take part in the restore.
         MasterUnable,
-        /// A master that was named as lost answers.
+        /// A control-plane node that was declared lost is responding.
         LostMasterAnswers,
-        /// A master named as lost is no member, or a member belongs to no known master.
+        /// A node that was declared lost is not an etcd member, or a member does not belong to any known control-plane
+        /// node.
         UnknownMember,
         /// A member is a learner, was never started, or has several peer URLs.
         MemberNotSettled,
-        /// The masters named as lost are a quorum. Restore from the masters instead.
+        /// The nodes that were declared lost form a quorum. Start the restore with `lifeboat restore` on a
+        /// control-plane node instead.
         LostQuorum,
-        /// etcd on the masters cannot read the backup, or the masters run different minor versions.
+        /// The etcd version on the control-plane nodes cannot read the backup, or the nodes run different minor
+        /// versions of etcd.
         VersionMismatch,
-        /// A master's disk has too little space.
+        /// A control-plane node does not have enough free disk space.
         NoRoom,
-        /// The backup is of another cluster, and the request does not allow that.
+        /// The backup is from another cluster, and the request does not allow that.
         OtherCluster,
-        /// The manifest has no signature that is trusted, and the request does not trust the snapshot by its SHA-256.
+        /// The backup has no trusted signature, and the request does not explicitly trust the snapshot's SHA-256.
         Untrusted,
         /// The backup was never verified, so the restored data could not be checked.
         NeverVerified,
         /// The private key that decrypts the backup is missing or wrong.
         NoIdentity,
-        /// The location cannot coordinate a restore.
+        /// The location cannot be used to coordinate a restore.
         CannotCoordinate,
-        /// The masters cannot reach a location without the API server.
+        /// The control-plane nodes cannot reach a location while the Kubernetes API is down.
         NeedsApi,
         /// Another restore is running.
         AnotherRestore,
-        /// A master is busy with a restore from a file, or of one member.
+        /// A restore from a file or a member repair is in progress on a control-plane node.
         MasterBusy,
-        /// The other members have no quorum without the one that is to be re-initialised.
+        /// The other members would not have quorum without the member that is being repaired.
         NoQuorum,
-        /// etcd has an alarm and accepts no writes.
+        /// etcd has an active alarm, and does not accept writes.
         AlarmRaised,
         /// A node's encryption configuration cannot read the backup's Secrets or other objects.
         UnreadableData,
-        /// The backup is of another cluster, as the request allows.
+        /// The backup is from another cluster, and the request allows that.
         AllowedOtherCluster,
-        /// The manifest is not signed; the request trusts the snapshot by its SHA-256.
+        /// The backup is not signed, but the request explicitly trusts the snapshot's SHA-256.
         TrustedByHand,
-        /// The backup is a day old or older.
+        /// The backup is at least one day old.
         OldBackup,
-        /// The members differ from those in the backup.
+        /// The current etcd members differ from those in the backup.
         MembersDiffer,
-        /// Keys for encryption at rest or service accounts differ from those of the backup.
+        /// The keys for encryption at rest or for service accounts have changed since the backup.
         KeysDiffer,
-        /// Changes after the backup could not be counted.
+        /// The changes since the backup could not be counted.
         NotCompared,
         /// Persistent volumes are not restored.
         Volumes,
         /// The current state will not be backed up first.
         NoSafetyBackup,
-        /// The member that is to be re-initialised still serves.
+        /// The member that you want to repair is still serving requests.
         MemberServes,
-        /// You have to restart the kubelets of workers yourself.
+        /// You must restart the kubelets of the worker nodes manually.
         WorkersByHand,
-        /// The backup of the current state would fail.
+        /// The safety backup of the current state would fail.
         SafetyRefused,
         /// The backup, or a newer one that is skipped, is a safety backup: the state that an earlier restore replaced.
         SafetyBackup,
@@ -80,9 +83,10 @@ names! {
         NearQuota,
         /// A node's encryption configuration cannot read objects of the backup, and the request allows that.
         AllowedUnreadableData,
-        /// It could not be checked whether the backup's objects can be decrypted, for example because of a KMS.
+        /// Lifeboat could not check whether the backup's objects can be decrypted, for example because they are
+        /// encrypted with a KMS.
         EncryptionNotChecked,
-        /// The backup is of another version of Kubernetes than the control plane.
+        /// The backup is from a different Kubernetes version than the control plane runs.
         KubernetesVersionDiffers,
         /// A certificate authority of the cluster was replaced after the backup.
         CertificatesDiffer,
@@ -90,7 +94,8 @@ names! {
         MissingPermissions,
         /// Lifeboat's own schedules, locations or store credentials are reverted too.
         SettingsReverted,
-        /// Nobody can find this out without the API. Only in plans of `lifeboat restore start`.
+        /// Some information is not available without the Kubernetes API. Appears only in plans of `lifeboat restore
+        /// plan` on a node.
         Unknown,
     }
 }

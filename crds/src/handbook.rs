@@ -20,7 +20,7 @@ pub fn pages() -> Result<Vec<(String, String)>, GenerateError> {
 fn conditions_page() -> String {
     let rows = |title: &str, rows: Vec<(&str, String)>| {
         let body: String = rows.into_iter().map(|(name, meaning)| format!("| `{name}` | {meaning} |\n")).collect();
-        format!("\n## {title}\n\n| name | meaning |\n|---|---|\n{body}")
+        format!("\n## {title}\n\n| Name | Meaning |\n|---|---|\n{body}")
     };
     let plain = |name: &'static str, meaning: &str| (name, meaning.to_owned());
     let types = ConditionType::ALL.iter().map(|t| plain(t.as_str(), t.meaning())).collect();
@@ -38,19 +38,22 @@ fn conditions_page() -> String {
     let checks = ClusterCheckName::ALL.iter().map(|name| plain(name.as_str(), name.meaning())).collect();
     let results = ClusterCheckResult::ALL.iter().map(|result| plain(result.as_str(), result.meaning())).collect();
     format!(
-        "{NOTE}# Conditions, reasons, events\n\nClosed lists: nothing else appears in objects of this \
-         version.\n{}{}{}{}{}{}",
-        rows("Types of conditions", types),
-        rows("Reasons of conditions and failures", reasons),
-        rows("Reasons of events", events),
+        "{NOTE}# Conditions, reasons and events\n\nThese lists are complete: this version of Lifeboat uses no other \
+         values.\n{}{}{}{}{}{}",
+        rows("Condition types", types),
+        rows("Reasons for conditions and failures", reasons),
+        rows("Event reasons", events),
         rows("Checks after a restore", checks),
-        rows("Results of checks", results),
+        rows("Check results", results),
         rows("Findings of plans", findings)
     )
 }
 
 fn fields_page() -> Result<String, GenerateError> {
-    let mut page = format!("{NOTE}# Fields of every kind\n\n`{}`, all namespaced.\n", crate::API_VERSION);
+    let mut page = format!(
+        "{NOTE}# API reference\n\nAll kinds are namespaced, and have the API version `{}`.\n",
+        crate::API_VERSION
+    );
     for crd in definitions()? {
         let names = &crd.spec.names;
         let short = names.short_names.as_deref().unwrap_or_default().join(", ");
@@ -66,7 +69,7 @@ fn fields_page() -> Result<String, GenerateError> {
         // Writing to a String cannot fail.
         let _ = write!(
             page,
-            "\n## {} (`{short}`)\n\n{about}\n\n| field | type | default | meaning |\n|---|---|---|---|\n",
+            "\n## {} (`{short}`)\n\n{about}\n\n| Field | Type | Default | Description |\n|---|---|---|---|\n",
             names.kind
         );
         for part in ["spec", "status"] {

@@ -165,7 +165,7 @@ impl fmt::Display for StoppedProgram {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Etcd => "etcd does not run on it",
-            Self::ControlPlane => "etcd runs on it, but not all of API server, controller-manager and scheduler",
+            Self::ControlPlane => "the API server, controller manager or scheduler is not running (etcd is running)",
         })
     }
 }
@@ -225,14 +225,18 @@ pub enum Journal<R = JournalRecord> {
 pub enum JournalError {
     /// Bytes changed after they were written.
     #[error(
-        "line {line} of the journal is damaged: do not go on with this master; see docs/restore-protocol.md, Damage"
+        "line {line} of the journal is damaged: do not continue the restore on this node; see \
+         docs/restore-protocol.md#damage"
     )]
     Damaged {
         /// From 1.
         line: usize,
     },
     /// Written by a later version.
-    #[error("line {line} of the journal has format {format}, newer than this program: use the newer lifeboat")]
+    #[error(
+        "line {line} of the journal has format {format}, which this version does not support: use a newer version of \
+         lifeboat"
+    )]
     Newer {
         /// From 1.
         line: usize,
@@ -240,7 +244,7 @@ pub enum JournalError {
         format: u32,
     },
     /// An entry cannot be written.
-    #[error("an entry cannot be written as JSON: {0}")]
+    #[error("a journal entry cannot be written as JSON: {0}")]
     Unwritable(String),
 }
 

@@ -18,22 +18,22 @@ pub use self::{DirectoryView as Sight, EncryptionSpec as Encryption, LocationOwn
 const IS_PLAIN_PREFIX: &str = "!self.startsWith('/') && !self.endsWith('/') && !self.contains('//') && \
                                !self.split('/').exists(s, s == '..' || s == '.')";
 const IS_PLAIN_PREFIX_MESSAGE: &str =
-    "write the prefix without a slash at either end and without empty, '.' or '..' parts, such as clusters/prod";
+    "the prefix must not start or end with a slash, or contain empty, '.' or '..' segments; example: clusters/prod";
 /// What it asks of prefixes and paths: nobody sees a blank there.
 const HAS_NO_OUTER_BLANK: &str = "!self.matches('^\\\\s|\\\\s$')";
-const HAS_NO_OUTER_BLANK_MESSAGE: &str = "write the prefix without a blank at either end";
+const HAS_NO_OUTER_BLANK_MESSAGE: &str = "the prefix must not start or end with whitespace";
 /// What it asks of endpoints.
 const IS_HTTP_URL: &str = "isURL(self) && (self.startsWith('https://') || self.startsWith('http://'))";
 
-/// Where archives go: a bucket of an S3 store, of Azure or of Google, or a directory mounted on every master. Probed by
-/// an agent.
+/// Where backups are stored: an S3, Azure or Google Cloud bucket, or a directory that is mounted on every control-plane
+/// node.
 #[derive(CustomResource, KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[kube(
     group = "etcd.lifeboat.dev",
     version = "v1alpha1",
     kind = "EtcdBackupLocation",
-    doc = "Where backups are stored: an S3, Azure or Google bucket, or a directory mounted on every master. An agent \
-         probes it regularly.",
+    doc = "Where backups are stored: an S3, Azure or Google Cloud bucket, or a directory that is mounted on every \
+           control-plane node. An agent regularly checks that the location is available.",
     plural = "etcdbackuplocations",
     namespaced,
     status = "EtcdBackupLocationStatus",
@@ -64,44 +64,45 @@ const IS_HTTP_URL: &str = "isURL(self) && (self.startsWith('https://') || self.s
 #[x_kube(validation = Rule::new("[has(self.s3), has(self.azure), has(self.gcs), has(self.directory)].exists_one(x, x)")
     .message("set exactly one of s3, azure, gcs, directory"))]
 pub struct EtcdBackupLocationSpec {
-    /// A bucket of an S3 store.
+    /// A bucket in AWS S3 or an S3-compatible store.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub s3: Option<S3Location>,
-    /// A container of Azure Blob Storage.
+    /// A container in Azure Blob Storage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub azure: Option<AzureLocation>,
-    /// A bucket of Google Cloud Storage.
+    /// A bucket in Google Cloud Storage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gcs: Option<GcsLocation>,
-    /// A directory that the chart mounts on every master (hostPath or NFS, with the same content everywhere).
+    /// A directory that the chart mounts on every control-plane node (hostPath or NFS). It must have the same content
+    /// on all nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub directory: Option<DirectoryLocation>,
-    /// ReadOnly locations are listed and restored from, never written or pruned.
+    /// If ReadOnly, Lifeboat lists and restores the backups in this location, but never writes or deletes anything.
     #[serde(default)]
     pub access_mode: AccessMode,
-    /// Encrypts archives before they leave the master.
+    /// Encrypts backups before they leave the control-plane node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encryption: Option<EncryptionSpec>,
 }
 
-/// A bucket of an S3 store.
+/// A bucket in AWS S3 or an S3-compatible store.
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct S3Location {
-    /// Bucket name; it must exist.
+    /// Name of the bucket. The bucket must already exist.
     #[schemars(length(min = 3, max = 255))]
     pub bucket: String,
-    /// Lifeboat stores everything below this prefix. Several clusters may share one.
+    /// Lifeboat stores everything under this prefix. Several clusters can share the same prefix.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 512))]
     #[x_kube(validation = Rule::new(IS_PLAIN_PREFIX).message(IS_PLAIN_PREFIX_MESSAGE))]
     #[x_kube(validation = Rule::new(HAS_NO_OUTER_BLANK).message(HAS_NO_OUTER_BLANK_MESSAGE))]
     pub prefix: String,
-    /// Region; needed by AWS, ignored by most others.
+    /// Region of the bucket. AWS requires it; most other stores ignore it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 64))]
     pub region: Option<String>,
-    /// URL of the store. Leave it out for AWS.
+    /// URL of the store. Omit it for AWS.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     #[x_kube(validation = Rule::new(IS_HTTP_URL)
@@ -113,48 +114,48 @@ pub struct S3Location {
     /// ConfigMap with the PEM certificates of the store's CA.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_bundle_ref: Option<KeySelector>,
-    /// Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, where used, AWS_SESSION_TOKEN. Without it the
-    /// instance role or web identity of the agent applies.
+    /// Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, optionally, AWS_SESSION_TOKEN. If unset, the
+    /// agent uses its instance role or web identity.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub credentials_secret_ref: Option<ObjectName>,
-    /// Accepts any certificate of the store. For experiments only.
+    /// Do not verify the store's TLS certificate. Use this only for testing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not", rename = "insecureSkipTLSVerify")]
     pub insecure_skip_tls_verify: bool,
-    /// Have the store encrypt the archives at rest, with its own keys or a KMS key.
+    /// Have the store encrypt the backups at rest, with its own keys or a KMS key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub server_side_encryption: Option<ServerSideEncryption>,
-    /// Storage class of the archives, such as STANDARD_IA.
+    /// Storage class of the backups, such as STANDARD_IA.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 64))]
     pub storage_class: Option<String>,
-    /// Lock every archive against deletion for a number of days.
+    /// Lock every backup against deletion for a number of days.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub object_lock: Option<ObjectLock>,
 }
 
-/// A container of Azure Blob Storage.
+/// A container in Azure Blob Storage.
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct AzureLocation {
-    /// The storage account. Not needed where the Secret names it.
+    /// Name of the storage account. Not required if the Secret specifies it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 3, max = 24), pattern("^[a-z0-9]+$"))]
     pub account: Option<String>,
-    /// Name of the container; it must exist.
+    /// Name of the container. The container must already exist.
     #[schemars(length(min = 3, max = 63), pattern("^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
     pub container: String,
-    /// Lifeboat stores everything below this prefix. Several clusters may share one.
+    /// Lifeboat stores everything under this prefix. Several clusters can share the same prefix.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 512))]
     #[x_kube(validation = Rule::new(IS_PLAIN_PREFIX).message(IS_PLAIN_PREFIX_MESSAGE))]
     #[x_kube(validation = Rule::new(HAS_NO_OUTER_BLANK).message(HAS_NO_OUTER_BLANK_MESSAGE))]
     pub prefix: String,
-    /// Which of Microsoft's clouds; by default AzurePublicCloud.
+    /// The Azure cloud environment. Defaults to AzurePublicCloud.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cloud: Option<AzureCloud>,
-    /// URL of the account's blob service, if it is not the default of its cloud (such as
-    /// https://ACCOUNT.blob.core.windows.net): a custom domain, or an emulator such as
-    /// http://azurite:10000/devstoreaccount1.
+    /// URL of the account's blob service. Set it for a custom domain, or for an emulator such as
+    /// http://azurite:10000/devstoreaccount1. Defaults to the standard URL of the cloud, such as
+    /// https://ACCOUNT.blob.core.windows.net.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     #[x_kube(validation = Rule::new(IS_HTTP_URL).message("endpoint must be a URL such as https://backups.example.org"))]
@@ -162,57 +163,57 @@ pub struct AzureLocation {
     /// ConfigMap with the PEM certificates of the store's CA.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_bundle_ref: Option<KeySelector>,
-    /// Secret with one of AZURE_STORAGE_KEY, AZURE_STORAGE_SAS_TOKEN and AZURE_STORAGE_CONNECTION_STRING, or with
-    /// AZURE_TENANT_ID, AZURE_CLIENT_ID and AZURE_CLIENT_SECRET of a service principal; Secrets made for Velero,
-    /// CloudNativePG and others are read too. AZURE_CLIENT_ID alone names a managed identity. Without a Secret the
-    /// workload identity of the agent applies, else the managed identity of the master.
+    /// Secret with one of the keys AZURE_STORAGE_KEY, AZURE_STORAGE_SAS_TOKEN and AZURE_STORAGE_CONNECTION_STRING, or
+    /// with the AZURE_TENANT_ID, AZURE_CLIENT_ID and AZURE_CLIENT_SECRET of a service principal. AZURE_CLIENT_ID alone
+    /// selects a managed identity. Secrets in the formats of Velero, CloudNativePG and other tools also work. If unset,
+    /// the agent uses its workload identity, or otherwise the managed identity of the control-plane node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub credentials_secret_ref: Option<ObjectName>,
-    /// Access tier of what is written; by default that of the account.
+    /// Access tier of the blobs that Lifeboat writes. Defaults to the account's access tier.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub access_tier: Option<AzureAccessTier>,
-    /// Lock every archive against deletion for a number of days (a version-level immutability policy).
+    /// Lock every backup against deletion for a number of days, with a version-level immutability policy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub object_lock: Option<ObjectLock>,
 }
 
-/// Which cloud of Microsoft; without it the public one.
+/// The Azure cloud environment. Defaults to the public cloud.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum AzureCloud {
-    /// The public one.
+    /// The public cloud.
     AzurePublicCloud,
-    /// Of the government of the United States.
+    /// The cloud for the US government.
     AzureUSGovernmentCloud,
-    /// In China, operated by 21Vianet.
+    /// The cloud in China, operated by 21Vianet.
     AzureChinaCloud,
 }
 
-/// Access tier of what is written; without it that of the account.
+/// Access tier of the blobs that Lifeboat writes. Defaults to the account's access tier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum AzureAccessTier {
-    /// For what is read often.
+    /// For data that is read often.
     Hot,
-    /// For what stays at least 30 days.
+    /// For data that is kept for at least 30 days.
     Cool,
-    /// For what stays at least 90 days.
+    /// For data that is kept for at least 90 days.
     Cold,
 }
 
-/// A bucket of Google Cloud Storage.
+/// A bucket in Google Cloud Storage.
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct GcsLocation {
-    /// Bucket name; it must exist.
+    /// Name of the bucket. The bucket must already exist.
     #[schemars(length(min = 3, max = 222), pattern("^[a-z0-9][-_.a-z0-9]*[a-z0-9]$"))]
     pub bucket: String,
-    /// Lifeboat stores everything below this prefix. Several clusters may share one.
+    /// Lifeboat stores everything under this prefix. Several clusters can share the same prefix.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 512))]
     #[x_kube(validation = Rule::new(IS_PLAIN_PREFIX).message(IS_PLAIN_PREFIX_MESSAGE))]
     #[x_kube(validation = Rule::new(HAS_NO_OUTER_BLANK).message(HAS_NO_OUTER_BLANK_MESSAGE))]
     pub prefix: String,
-    /// URL of the service, if it is not https://storage.googleapis.com or that of the key's own cloud. With http:// no
-    /// credentials are sent: that is for emulators.
+    /// URL of the service. Defaults to https://storage.googleapis.com, or to the URL of the cloud that the key belongs
+    /// to. With an http:// URL, which is intended for emulators, no credentials are sent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     #[x_kube(validation = Rule::new(IS_HTTP_URL).message("endpoint must be a URL such as https://storage.example.org"))]
@@ -220,30 +221,30 @@ pub struct GcsLocation {
     /// ConfigMap with the PEM certificates of the store's CA.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_bundle_ref: Option<KeySelector>,
-    /// Secret with the JSON of a service account, or of a workload identity federation, under any key. Without it the
-    /// agent uses the file named by its GOOGLE_APPLICATION_CREDENTIALS, or else the service account of the master's
-    /// machine.
+    /// Secret with the JSON credentials of a service account or of a workload identity federation, under any key. If
+    /// unset, the agent uses the file in its GOOGLE_APPLICATION_CREDENTIALS variable, or otherwise the service account
+    /// of the control-plane node's VM.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub credentials_secret_ref: Option<ObjectName>,
-    /// Lock every archive against deletion for a number of days (object retention).
+    /// Lock every backup against deletion for a number of days, with object retention.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub object_lock: Option<ObjectLock>,
 }
 
-/// A directory mounted on every master.
+/// A directory that is mounted on every control-plane node.
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct DirectoryLocation {
-    /// Name of a mount from the chart's value `agent.directories`.
+    /// Name of an entry in the chart value `agent.directories`.
     #[schemars(length(min = 1, max = 63), pattern("^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
     pub mount: String,
-    /// Directory below the mount; created if absent.
+    /// Subdirectory of the mount. It is created if it does not exist.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 512))]
     #[x_kube(validation = Rule::new("!self.startsWith('/') && \
                                      !self.split('/').exists(s, s == '..' || s == '.')")
-        .message("write the path relative to the mount, without '.' or '..' parts"))]
-    #[x_kube(validation = Rule::new(HAS_NO_OUTER_BLANK).message("write the path without a blank at either end"))]
+        .message("the path must be relative to the mount, and must not contain '.' or '..' segments"))]
+    #[x_kube(validation = Rule::new(HAS_NO_OUTER_BLANK).message("the path must not start or end with whitespace"))]
     pub sub_path: String,
 }
 
@@ -260,21 +261,21 @@ impl EtcdBackupLocationSpec {
     }
 }
 
-/// What may be done to a location.
+/// Whether Lifeboat may change a location.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum AccessMode {
-    /// Archives are written, kept by policy and deleted.
+    /// Backups are written, and deleted according to the retention rules.
     #[default]
     ReadWrite,
-    /// Archives are listed and restored from.
+    /// Backups are only listed and restored.
     ReadOnly,
 }
 
-/// Encryption of archives before upload.
+/// Encryption of backups before they are uploaded.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct EncryptionSpec {
-    /// age recipients, all of one kind (`age1…` or the post-quantum `age1pq1…`); the private keys never enter the
-    /// cluster.
+    /// The age recipients (public keys) for which backups are encrypted. All must be of the same type: `age1…`, or the
+    /// post-quantum `age1pq1…`. The private keys stay outside the cluster.
     #[schemars(length(min = 1, max = 16), inner(length(min = 1, max = 2048)))]
     pub recipients: Vec<String>,
 }
@@ -282,12 +283,12 @@ pub struct EncryptionSpec {
 /// Encryption by the store.
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[x_kube(validation = Rule::new("self.type == 'KMS' || !has(self.kmsKeyId)").message("kmsKeyId needs type: KMS"))]
+#[x_kube(validation = Rule::new("self.type == 'KMS' || !has(self.kmsKeyId)").message("kmsKeyId requires type: KMS"))]
 pub struct ServerSideEncryption {
-    /// AES256 with the store's keys, or KMS.
+    /// AES256 to use the store's own keys, or KMS.
     #[serde(rename = "type")]
     pub type_: ServerSideEncryptionType,
-    /// Key of the KMS; without it the store's default key.
+    /// ID of the KMS key. If unset, the store uses its default key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 2048))]
     pub kms_key_id: Option<String>,
@@ -302,12 +303,13 @@ pub enum ServerSideEncryptionType {
     KMS,
 }
 
-/// Object lock set on every archive. At Azure it is a version-level immutability policy, at Google object retention.
+/// The object lock that is set on every backup. Azure calls it a version-level immutability policy, and Google calls it
+/// object retention.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ObjectLock {
-    /// Governance: users with the permission can lift the lock. Compliance: nobody can.
+    /// Governance: users with the required permission can remove the lock. Compliance: nobody can remove it.
     pub mode: ObjectLockMode,
-    /// For how many days after it is written an archive is locked.
+    /// Number of days for which a backup is locked after it is written.
     #[schemars(range(min = 1, max = 36500))]
     pub days: i32,
 }
@@ -315,13 +317,13 @@ pub struct ObjectLock {
 /// Modes of object lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum ObjectLockMode {
-    /// Can be lifted by those with the right.
+    /// Users with the required permission can remove the lock.
     Governance,
-    /// Can be lifted by nobody.
+    /// Nobody can remove the lock.
     Compliance,
 }
 
-/// What is known of a location.
+/// The observed state of a location.
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("default" = crate::schema::status_default()))]
@@ -329,17 +331,17 @@ pub enum ObjectLockMode {
     .message(crate::work::EXECUTION_IS_ASSIGNED_MESSAGE))]
 #[derive(Default)]
 pub struct EtcdBackupLocationStatus {
-    /// Generation the operator last saw; -1 before the first time.
+    /// The generation that the operator last processed; -1 if it has not processed the object yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// Ready, Available, Writable, HeldAfterRestore.
+    /// Conditions of the types Ready, Available, Writable and HeldAfterRestore.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
-    /// Which master's agent the operator has asked to probe or list the location.
+    /// The node whose agent the operator has assigned to probe or list the location.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub assignment: Option<Assignment>,
-    /// Progress and result of that task, written by the agent.
+    /// Progress and result of the assigned task, written by the agent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub execution: Option<Execution<LocationResult>>,
     /// Kind of store: `S3`, `Azure`, `GCS` or `Directory`.
@@ -349,32 +351,35 @@ pub struct EtcdBackupLocationStatus {
     /// When the location was last probed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_probe_time: Option<Time>,
-    /// When the archives in the location were last listed, and what that found.
+    /// When the backups in the location were last listed, and the result.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub catalog: Option<CatalogPass>,
-    /// The S3 endpoint that the location last pointed to; empty for AWS.
+    /// The S3 endpoint that the location last used. Empty for AWS.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     pub endpoint: Option<String>,
-    /// When the endpoint last changed: older archives may still be in the previous store.
+    /// When the endpoint last changed. Older backups may still be in the previous store.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub endpoint_change_time: Option<Time>,
-    /// Whether the store was proven to refuse creating an object that exists already.
+    /// Whether the store was verified to support conditional writes: it refuses to create an object that already
+    /// exists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub conditional_writes: Option<bool>,
-    /// Whether the bucket keeps deleted objects as old versions, which take space until a lifecycle rule removes them.
+    /// Whether the bucket keeps deleted objects as old versions, which use space until a lifecycle rule removes them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keeps_versions: Option<bool>,
-    /// The store's clock minus the agent's, seconds.
+    /// The store's time minus the agent's time, in seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_skew_seconds: Option<i64>,
-    /// The cluster and masters that may write and delete here, from `owner.json`.
+    /// The cluster and the control-plane nodes that are allowed to write and delete in this location, from
+    /// `owner.json`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<LocationOwner>,
-    /// Number, size and age of this cluster's archives in the location.
+    /// Number, size and age of this cluster's backups in the location.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backups: Option<ArchiveSummary>,
-    /// For directory locations: which directory each master sees, as reported by its agent. All must see the same one.
+    /// For directory locations: the directory that each control-plane node sees, as reported by its agent. All nodes
+    /// must see the same directory.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub sights: Vec<DirectoryView>,
@@ -383,13 +388,13 @@ pub struct EtcdBackupLocationStatus {
     pub settings: Option<SettingsReport>,
 }
 
-/// Which directory a master sees under the location's mount.
+/// The directory that a control-plane node sees at the location's mount.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DirectoryView {
-    /// Name of the master's Node.
+    /// Name of the control-plane node.
     pub node_name: NodeName,
-    /// The id that it read in the marker file, which the first probe writes into the directory.
+    /// The ID that the node read from the marker file, which the first probe writes to the directory.
     #[schemars(length(max = 64))]
     pub directory_id: String,
 }
@@ -398,23 +403,24 @@ pub struct DirectoryView {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CatalogPass {
-    /// Identity of the last listing.
+    /// ID of the last listing.
     #[schemars(length(max = 64))]
     pub pass_id: String,
-    /// When the last listing was asked for.
+    /// When the last listing was requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time: Option<Time>,
-    /// When the last full listing that left nothing to do was requested.
+    /// Request time of the last full listing that left no work for a later listing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub full_pass_time: Option<Time>,
-    /// Problems that the last full listing found: objects that belong to no backup, manifests that cannot be read.
+    /// Problems that the last full listing found: objects that do not belong to any backup, and unreadable
+    /// `manifest.json` files.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 2048))]
     pub note: Option<String>,
-    /// Objects that belong to no backup, as of the last full listing. They are never deleted.
+    /// Number of objects that did not belong to any backup in the last full listing. Lifeboat never deletes them.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub orphans: i64,
-    /// Why the last listing failed, if it did.
+    /// Why the last listing failed. Absent if it succeeded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<TaskError>,
 }
@@ -423,13 +429,13 @@ const fn is_zero(count: &i64) -> bool {
     *count == 0
 }
 
-/// `owner.json`: whose prefix it is.
+/// The content of `owner.json`: the cluster and nodes that own the prefix.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct LocationOwner {
     /// UID of the cluster's kube-system namespace.
     #[schemars(length(max = 64))]
     pub uid: String,
-    /// Host ids of its masters.
+    /// Host IDs of the cluster's control-plane nodes.
     #[schemars(length(max = 64), inner(length(max = 64)))]
     pub hosts: Vec<String>,
 }
@@ -443,22 +449,22 @@ pub fn take_over(location: &EtcdBackupLocation) -> Option<String> {
     Some(annotations.get(crate::label::TAKE_OVER)?.chars().take(64).collect())
 }
 
-/// A count of archives.
+/// A summary of the backups in a location.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ArchiveSummary {
-    /// Archives with a manifest.
+    /// Number of backups that have a `manifest.json`.
     pub count: i64,
-    /// Bytes they take in the store.
+    /// Total size of the backups in the store, in bytes.
     pub bytes: i64,
-    /// Time of the oldest.
+    /// Time of the oldest backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub oldest: Option<Time>,
-    /// Time of the newest.
+    /// Time of the newest backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub newest: Option<Time>,
 }
 
-/// Result of the tasks Probe and Catalog. Without `error` the location was reached.
+/// Result of a Probe or Catalog task. If `error` is absent, the location was reachable.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LocationResult {
@@ -467,103 +473,107 @@ pub struct LocationResult {
     /// Why the location cannot be used.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<TaskError>,
-    /// Why the location can be read but not written; absent if it can be written, or if that was not tried (ReadOnly).
+    /// Why the location is readable but not writable. Absent if it is writable, or if it is ReadOnly and no write was
+    /// tried.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub write_error: Option<TaskError>,
     /// Kind of store: `S3`, `Azure`, `GCS` or `Directory`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub provider: Option<String>,
-    /// Whether the store was proven to refuse creating an object that exists already.
+    /// Whether the store was verified to support conditional writes: it refuses to create an object that already
+    /// exists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub conditional_writes: Option<bool>,
-    /// Whether the bucket keeps deleted objects as old versions, which take space until a lifecycle rule removes them.
+    /// Whether the bucket keeps deleted objects as old versions, which use space until a lifecycle rule removes them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keeps_versions: Option<bool>,
-    /// The store's clock minus the agent's, seconds.
+    /// The store's time minus the agent's time, in seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_skew_seconds: Option<i64>,
-    /// Number, size and age of this cluster's archives in the location.
+    /// Number, size and age of this cluster's backups in the location.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backups: Option<ArchiveSummary>,
-    /// When the answer came.
+    /// When the result was received.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time: Option<Time>,
-    /// What `owner.json` says.
+    /// The content of `owner.json`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<LocationOwner>,
-    /// The annotation `etcd.lifeboat.dev/take-over` as the agent saw it.
+    /// The value of the annotation `etcd.lifeboat.dev/take-over` that the agent saw.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub take_over: Option<String>,
-    /// What a listing found (Catalog).
+    /// Result of a Catalog task, which lists the location.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub catalog: Option<CatalogReport>,
-    /// Id of the directory that this master sees; absent for buckets, and if no marker file may be written (ReadOnly).
+    /// ID of the directory that this node sees. Absent for buckets, and if the marker file cannot be written because
+    /// the location is ReadOnly.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub directory_id: Option<String>,
-    /// Whether a restore reverted retention or encryption; absent if the agent could not check that.
+    /// Whether a restore reverted retention or encryption. Absent if the agent could not check this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub settings: Option<SettingsReport>,
 }
 
-/// What a listing of the manifests found. Bounded: what does not fit is told by the next pass.
+/// The result of listing a location. Its size is limited: the next listing reports the entries that did not fit.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CatalogReport {
-    /// Identity of this listing.
+    /// ID of this listing.
     #[schemars(length(max = 64))]
     pub pass_id: String,
-    /// True if everything was listed and compared; false if only what is newer than the previous listing.
+    /// True if all backups were listed and compared. False if only those newer than the previous listing were.
     pub is_full: bool,
-    /// URL of the folder that holds the archives. An EtcdBackup whose archive is outside it belongs to another place.
+    /// URL of the directory that contains the backups. An EtcdBackup whose archive is outside this directory is stored
+    /// somewhere else.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 2048))]
     pub root: Option<String>,
-    /// Whether work was left over, so that the next listing should follow at once.
+    /// Whether work remains, so that the next listing should start immediately.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_more: bool,
-    /// EtcdBackups that were created for archives that had none.
+    /// Number of EtcdBackups that were created for backups that did not have one.
     pub imported: i64,
-    /// Backups whose archive is gone (backupIds).
+    /// IDs of the backups whose files are missing.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(max = 64)))]
     pub missing: Vec<String>,
-    /// Backups whose archive was deleted from the command line, with who deleted it and when, from `expired.json`.
+    /// Backups that were deleted from the command line, with who deleted them and when, from `expired.json`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub deleted: Vec<AlteredArchive>,
-    /// Backups whose archive differs from what was written.
+    /// Backups whose files were modified after they were written.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub corrupt: Vec<AlteredArchive>,
-    /// Backups that were reported as missing or corrupt, and whose archive is intact again (backupIds).
+    /// IDs of the backups that were reported as missing or corrupt, and are now intact again.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(max = 64)))]
     pub recovered: Vec<String>,
-    /// Objects below `backups/` that belong to no backup and may not be deleted.
+    /// Number of objects under `backups/` that do not belong to any backup. Lifeboat never deletes them.
     pub orphans: i64,
-    /// The keys of some of those objects.
+    /// The keys of some of the objects that do not belong to any backup.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8), inner(length(max = 1024)))]
     pub orphan_examples: Vec<String>,
-    /// Manifests that could not be used.
+    /// Number of `manifest.json` files that could not be used.
     pub unreadable: i64,
-    /// Some of those manifests, each with the reason.
+    /// Some of the `manifest.json` files that could not be used, each with the reason.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8))]
     pub unreadable_examples: Vec<AlteredArchive>,
 }
 
-/// An archive that is not as it should be.
+/// A backup whose files are damaged, unreadable or deleted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AlteredArchive {
-    /// The backupId of the backup concerned.
+    /// ID of the affected backup.
     #[schemars(length(max = 64))]
     pub backup_id: String,
-    /// What is wrong with its archive, or who deleted it.
+    /// What is wrong with the backup's files, or who deleted them.
     #[schemars(length(max = 1024))]
     pub message: String,
 }

@@ -170,13 +170,13 @@ impl MacDocument for NodeOutcome {
 #[derive(Debug, thiserror::Error)]
 pub enum MacError {
     /// No MAC.
-    #[error("the document carries no MAC: somebody else wrote it; it is ignored")]
+    #[error("the document has no MAC, so it was not written by this restore; it is ignored")]
     Missing,
     /// Not base64, or not the MAC of this content for this place.
-    #[error("the document's MAC does not match: it is forged, or was copied from another place; it is ignored")]
+    #[error("the document's MAC does not match: it was forged or copied from another path; it is ignored")]
     Forged,
     /// The MAC fits, and the content is of another place.
-    #[error("the document's content says that it belongs in another place; it is ignored")]
+    #[error("the document's content does not match the path where it is stored; it is ignored")]
     Misplaced,
     /// The content cannot be read, or written as canonical JSON.
     #[error(transparent)]

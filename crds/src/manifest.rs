@@ -11,37 +11,37 @@ use crate::identifier::{BackupId, NodeName};
 /// The manifest as stored.
 pub type SealedManifest = Envelope<Manifest>;
 
-/// Everything that describes an archive, so that nothing is lost with the cluster it came from.
+/// The metadata of a backup. It is stored next to the data, so it is available even if the cluster is lost.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Manifest {
-    /// Identity of the backup.
+    /// ID of the backup.
     #[schemars(with = "String")]
     pub backup_id: BackupId,
-    /// File name of the data, beside the manifest.
+    /// Name of the data file, which is in the same directory as `manifest.json`.
     pub data: String,
-    /// Attempt that wrote it.
+    /// Number of the attempt that wrote the backup.
     pub attempt: i32,
-    /// The object it was made for, so that a catalog can show it again.
+    /// The EtcdBackup that the backup was created for. It is used to re-create that object.
     pub object: ManifestObject,
-    /// The cluster it came from.
+    /// The cluster that was backed up.
     pub cluster: ManifestCluster,
-    /// Keys and settings of the master that it was taken on.
+    /// Keys and configuration files of the control-plane node on which the backup was taken.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub control_plane: Option<crate::control_plane::ManifestControlPlane>,
     /// The snapshot.
     pub snapshot: ManifestSnapshot,
     /// The archive in the store.
     pub archive: ManifestArchive,
-    /// What was proven, and when.
+    /// The level at which the backup was verified, and when.
     pub verification: ManifestVerification,
-    /// When the agent began.
+    /// When the agent started the backup.
     #[schemars(with = "String")]
     pub start_time: Timestamp,
-    /// When the manifest was written.
+    /// When `manifest.json` was written.
     #[schemars(with = "String")]
     pub completion_time: Timestamp,
-    /// Programs that had a part, such as `lifeboat`: `0.1.0 (abc)`.
+    /// Versions of the tools that created the backup, such as `lifeboat`: `0.1.0 (abc)`.
     pub tools: std::collections::BTreeMap<String, String>,
 }
 
@@ -52,35 +52,35 @@ impl Manifest {
     }
 }
 
-/// The EtcdBackup an archive was made for.
+/// The EtcdBackup that a backup was created for.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ManifestObject {
-    /// Its namespace.
+    /// Namespace of the EtcdBackup.
     pub namespace: String,
-    /// Its name.
+    /// Name of the EtcdBackup.
     pub name: String,
-    /// The schedule that made it.
+    /// The schedule that created the backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub schedule: Option<String>,
-    /// The UID of that schedule; of version 0.1 there is none.
+    /// UID of that schedule. Absent in backups that version 0.1 created.
     #[serde(default, skip_serializing_if = "Option::is_none", rename = "scheduleUid")]
     pub schedule_uid: Option<String>,
-    /// Its spec.
+    /// Spec of the EtcdBackup.
     #[schemars(with = "serde_json::Value")]
     pub spec: EtcdBackupSpec,
 }
 
-/// The cluster an archive came from.
+/// The cluster that a backup was taken from.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ManifestCluster {
     /// UID of the kube-system namespace.
     pub uid: String,
-    /// etcd's cluster id, 16 hex digits.
+    /// etcd's cluster ID, as 16 hex digits.
     pub etcd_cluster_id: String,
-    /// Its members as the server listed them.
+    /// The cluster's members, as listed by etcd.
     pub members: Vec<ManifestMember>,
-    /// SHA-256 of the API server's encryption-at-rest configuration; never the keys.
+    /// SHA-256 of the API server's encryption-at-rest configuration. The keys themselves are not included here.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encryption_config_sha256: Option<String>,
     /// SHA-256 of the service-account public key.
@@ -92,14 +92,14 @@ pub struct ManifestCluster {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ManifestMember {
-    /// etcd's member id, 16 hex digits.
+    /// etcd's member ID, as 16 hex digits.
     pub id: String,
-    /// Its name.
+    /// Name of the member.
     pub name: String,
-    /// Its peer URLs.
+    /// Peer URLs of the member.
     #[serde(rename = "peerURLs")]
     pub peer_urls: Vec<String>,
-    /// Whether it is a learner.
+    /// Whether the member is a learner.
     #[serde(default)]
     pub is_learner: bool,
 }
@@ -108,41 +108,41 @@ pub struct ManifestMember {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ManifestSnapshot {
-    /// Node it was read on.
+    /// The node on which the snapshot was taken.
     #[schemars(with = "String")]
     pub node_name: NodeName,
-    /// Member it was read from.
+    /// The member that the snapshot was taken from.
     pub member: String,
     /// Version of that member's server.
     pub etcd_version: String,
-    /// Version of its storage format, from etcd 3.6 on.
+    /// Version of etcd's storage format. Reported by etcd 3.6 and later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub storage_version: Option<String>,
     /// Newest revision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<i64>,
-    /// Revision up to which it is compacted.
+    /// Revision up to which the snapshot is compacted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compact_revision: Option<i64>,
-    /// Highest revision the agent ever saw in this cluster, for a bump that never goes back.
+    /// The highest revision that the agent has ever seen in this cluster. A restore continues from a higher revision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub highest_revision_seen: Option<i64>,
-    /// contentHash, 32 hex digits.
+    /// Hash of all revisions in the snapshot, as 32 hex digits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content_hash: Option<String>,
-    /// Entries of the database.
+    /// Number of entries in the database.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keys: Option<i64>,
-    /// Bytes, trailer included.
+    /// Size in bytes, including the checksum at the end.
     pub size_bytes: i64,
-    /// SHA-256 of the file, trailer included, 64 hex digits.
+    /// SHA-256 of the file, including the checksum at the end, as 64 hex digits.
     pub sha256: String,
-    /// Alarms that etcd had raised when it was read, and that are in it; absent where the version that wrote this did
-    /// not tell.
+    /// etcd alarms that were active when the snapshot was taken, and are part of it. Absent if the version that wrote
+    /// the backup did not record them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alarms: Option<Vec<ManifestAlarm>>,
-    /// Objects at `revision` by their directory in etcd, such as `secrets` or `example.org/toys`, as the member counted
-    /// them. Only backups of schedules with rehearsals have it.
+    /// Number of objects at `revision` as counted by the member, by their directory in etcd, such as `secrets` or
+    /// `example.org/toys`. Set only for backups of schedules with rehearsals.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub object_counts: Option<std::collections::BTreeMap<String, i64>>,
 }
@@ -153,7 +153,7 @@ pub struct ManifestSnapshot {
 pub struct ManifestAlarm {
     /// `NOSPACE`, `CORRUPT`.
     pub kind: String,
-    /// The member that it is about, 16 hex digits; absent where it is about all.
+    /// ID of the member that the alarm applies to, as 16 hex digits. Absent if it applies to all members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member_id: Option<String>,
 }
@@ -162,26 +162,26 @@ pub struct ManifestAlarm {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ManifestArchive {
-    /// Bytes.
+    /// Size in bytes.
     pub size_bytes: i64,
     /// SHA-256 of the stored bytes, 64 hex digits.
     pub sha256: String,
     /// `zstd`.
     pub compression: String,
-    /// age recipients; empty where it is not encrypted.
+    /// The age recipients. Empty if the backup is not encrypted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recipients: Vec<String>,
 }
 
-/// What was proven of an archive, and when.
+/// The level at which a backup was verified, and when.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ManifestVerification {
     /// The level reached.
     pub level: VerificationLevel,
-    /// When.
+    /// When the backup was verified.
     #[schemars(with = "String")]
     pub time: Timestamp,
-    /// Why no higher level was reached, where one was asked for: `reason` and `message`.
+    /// Why the requested level was not reached, as `reason` and `message`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<std::collections::BTreeMap<String, String>>")]
     pub shortfall: Option<crate::TaskError>,

@@ -215,13 +215,13 @@ impl fmt::Display for Reason {
         f.write_str(match self {
             Self::AllVerified => "all members verified the restored data",
             Self::Cancelled => "the restore was cancelled",
-            Self::PeerLeft => "another member gave up",
-            Self::DeadlineExceeded => "the step took longer than the order allows",
-            Self::StepFailed => "a step cannot be done on this master",
-            Self::MembersDiffer => "the members do not hold the same data",
-            Self::LostMemberAnswers => "a member that was declared lost is answering",
-            Self::ByHand => "an administrator decided, with `lifeboat restore decide`",
-            Self::DecidedBefore => "it was decided before; the store had lost the decision",
+            Self::PeerLeft => "another member aborted the restore",
+            Self::DeadlineExceeded => "a step of the restore timed out",
+            Self::StepFailed => "a step failed on this node",
+            Self::MembersDiffer => "the members have different data",
+            Self::LostMemberAnswers => "a member that was declared lost is responding",
+            Self::ByHand => "an administrator made the decision with `lifeboat restore decide`",
+            Self::DecidedBefore => "the decision was made earlier, but is no longer in the store",
         })
     }
 }

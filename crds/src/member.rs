@@ -15,13 +15,14 @@ use crate::{Condition, Time};
 #[doc(hidden)]
 pub use self::{ClientCertificateStatus as Certificates, MemberAgreement as Agreement, MemberDivergence as Divergence};
 
-/// One master as its agent sees it. Made by the agent; the name is the node's.
+/// The state of one control-plane node, as reported by its agent. The object has the same name as the Node.
 #[derive(CustomResource, KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[kube(
     group = "etcd.lifeboat.dev",
     version = "v1alpha1",
     kind = "EtcdMember",
-    doc = "One master as its agent sees it. The agent creates it, under the name of the Node.",
+    doc = "The state of one control-plane node and its etcd member. The node's agent creates this object, with the \
+           same name as the Node.",
     plural = "etcdmembers",
     namespaced,
     no_spec,
@@ -46,36 +47,36 @@ pub use self::{ClientCertificateStatus as Certificates, MemberAgreement as Agree
 #[cfg_attr(test, kube(cel))]
 pub struct EtcdMemberSpec {}
 
-/// What is known of a master.
+/// The observed state of a control-plane node and its etcd member.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("default" = crate::schema::status_default()))]
 pub struct EtcdMemberStatus {
-    /// Generation the operator last saw; -1 before the first time.
+    /// The generation that the operator last processed; -1 if it has not processed the object yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// Ready; written by the operator from the heartbeats it sees.
+    /// The Ready condition, which the operator derives from the agent's heartbeats.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
-    /// Facts of the agent.
+    /// The fields that the agent reports.
     #[serde(flatten)]
     pub facts: MemberFacts,
 }
 
-/// What the agent writes: every field of the status but the operator's.
+/// The status fields that the agent writes: all except those of the operator.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberFacts {
-    /// Version of the etcd server on this master.
+    /// Version of the etcd server on this node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub version: Option<String>,
-    /// etcd's member id, 16 hex digits.
+    /// etcd's member ID, as 16 hex digits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub member_id: Option<String>,
-    /// etcd's cluster id, 16 hex digits.
+    /// etcd's cluster ID, as 16 hex digits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub cluster_id: Option<String>,
@@ -89,63 +90,63 @@ pub struct MemberFacts {
     /// Whether the member is a learner, which is catching up and does not vote.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub is_learner: Option<bool>,
-    /// Whether the member sees a leader. Without one it takes no writes.
+    /// Whether the member has a leader. Without a leader, it does not accept writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub has_leader: Option<bool>,
-    /// Its revision at the last heartbeat.
+    /// The member's revision at the last heartbeat.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<i64>,
-    /// Size of the database, for people.
+    /// Human-readable size of the database.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub db_size: Option<Quantity>,
-    /// dbSizeInUseBytes, for people.
+    /// Human-readable form of dbSizeInUseBytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub db_size_in_use: Option<Quantity>,
-    /// Size of the database, bytes.
+    /// Size of the database, in bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub db_size_bytes: Option<i64>,
-    /// Part of the database that is in use, bytes. Defragmenting frees the rest.
+    /// Size of the part of the database that is in use, in bytes. Defragmentation frees the rest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub db_size_in_use_bytes: Option<i64>,
-    /// Size at which etcd raises the alarm NOSPACE (--quota-backend-bytes).
+    /// Database size at which etcd raises the NOSPACE alarm (--quota-backend-bytes).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quota: Option<Quantity>,
     /// Alarms raised by this member, such as NOSPACE.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(max = 64)))]
     pub alarms: Vec<String>,
-    /// Errors that this member reports besides alarms and a missing leader, in etcd's words.
+    /// Error messages that this member reports, other than alarms and a missing leader.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(max = 1024)))]
     pub errors: Vec<String>,
-    /// Client URLs the agent uses.
+    /// Client URLs that the agent uses to connect to the member.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(max = 512)))]
     pub endpoints: Vec<String>,
-    /// Client URLs that the member advertises: how the other masters reach it.
+    /// Client URLs that the member advertises. The other control-plane nodes use them to reach it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(max = 512)))]
     pub advertised_endpoints: Vec<String>,
-    /// etcd's data directory on the master.
+    /// etcd's data directory on the node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub data_dir: Option<String>,
-    /// Whether this master's API server connects to etcd only over loopback, and so only to this member. If all do, a
-    /// restored etcd is started once instead of twice.
+    /// Whether this node's API server connects to etcd only over loopback, and therefore only to this member. If all
+    /// API servers do, a restore starts etcd once instead of twice.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub loopback_api_server: Option<bool>,
-    /// Kind of control plane: StaticPods, Kublr, or the name of one that Lifeboat recognises but does not support.
+    /// Type of control plane: StaticPods, Kublr, or the name of a type that Lifeboat recognises but does not support.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub platform: Option<String>,
-    /// Why the member cannot be backed up; absent if it can.
+    /// Why the member cannot be backed up. Absent if there is no problem.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 4096))]
     pub problem: Option<String>,
-    /// Versions of etcd's tools on this master, by minor version.
+    /// Versions of etcd's tools on this node, by minor version.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub tool_versions: BTreeMap<String, String>,
-    /// Free disk space on this master for restores and for buffering uploads, bytes.
+    /// Free disk space on this node for restores and for buffering uploads, in bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub free_bytes: Option<FreeBytes>,
     /// Expiry of the client certificate that the agent uses for etcd.
@@ -155,52 +156,54 @@ pub struct MemberFacts {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub agent_version: Option<String>,
-    /// When the agent last reported. The operator judges by how long this stays unchanged, not by the time itself.
+    /// When the agent last reported. The operator checks how long this value stays unchanged, and does not compare it
+    /// with its own clock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub heartbeat_time: Option<Time>,
-    /// Highest revision this agent ever saw.
+    /// The highest revision that this agent has ever seen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub highest_revision_seen: Option<i64>,
-    /// Random id of this master, stored on its disk and not in etcd. A location's `owner.json` lists these ids.
+    /// Random ID of this node, which is stored on its disk and not in etcd. A location's `owner.json` lists these IDs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub host_id: Option<String>,
-    /// Set if this agent's last comparison found members with different data. It applies until a later comparison, by
-    /// any agent, finds them equal.
+    /// Set if this agent's last comparison found that the members have different data. It applies until a later
+    /// comparison, by any agent, finds that their data is identical.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub divergence: Option<MemberDivergence>,
-    /// Set if this agent's last comparison found the members equal.
+    /// Set if this agent's last comparison found that the members have identical data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub agreement: Option<MemberAgreement>,
-    /// Outcome of the last restore on this master.
+    /// Outcome of the last restore on this node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_restore: Option<LastRestore>,
-    /// The restores before the last one, newest first, without their specs. A restore can revert the EtcdRestore of an
-    /// earlier one to a state without its outcome.
+    /// The restores before the last one, newest first, without their specs. They are recorded here because a restore
+    /// can revert the EtcdRestore of an earlier restore, which then loses its outcome.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     pub earlier_restores: Vec<LastRestore>,
     /// Whether the cluster works after the last restore, as seen from this node. Reported for one day.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_checks: Option<ClusterCheckReport>,
-    /// When the agent last detected a restore that Lifeboat did not make, such as one with etcdutl.
+    /// When the agent last detected a restore that Lifeboat did not perform, such as one with etcdutl.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detected_restore_time: Option<Time>,
-    /// Why this master could not take part in a restore of all masters; absent if it could.
+    /// Why this node could not take part in a restore of the whole cluster. Absent if there is no problem.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub restore_obstacle: Option<String>,
-    /// Port on this master's loopback at which its agent opens backups for reading; absent if it may not.
+    /// Port on this node's loopback interface on which the agent accepts requests to open backups. Absent if the agent
+    /// is not allowed to open backups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 65535))]
     pub opening_port: Option<i32>,
-    /// Locations that this agent can reach, but a restore could not: its executor runs outside the pod, without the
-    /// API.
+    /// Locations that this agent can reach, but that a restore could not, because the restore's executor runs outside
+    /// the pod and without the Kubernetes API.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub unreachable_locations: Vec<UnreachableLocation>,
-    /// The encryption configuration of this node's API server, without its keys. Empty if it has none; absent if that
-    /// is not known.
+    /// The encryption configuration of this node's API server, without its keys. Empty if the API server has none.
+    /// Absent if unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encryption_at_rest: Option<Vec<EncryptionRule>>,
 }
@@ -208,9 +211,10 @@ pub struct MemberFacts {
 /// One entry of an API server's EncryptionConfiguration.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct EncryptionRule {
-    /// The resources that it applies to, such as secrets.
+    /// The resources that the entry applies to, such as secrets.
     pub resources: Vec<String>,
-    /// Its providers: identity, kms:VERSION:NAME, or TYPE:v1:NAME#FINGERPRINT with 8 hex digits of a hash of the key.
+    /// The entry's providers: identity, kms:VERSION:NAME, or TYPE:v1:NAME#FINGERPRINT. The fingerprint is 8 hex digits
+    /// of a hash of the key.
     pub providers: Vec<String>,
 }
 
@@ -220,12 +224,12 @@ pub struct UnreachableLocation {
     /// Name of the EtcdBackupLocation.
     #[schemars(length(max = 253))]
     pub name: String,
-    /// Why the executor cannot reach it.
+    /// Why the executor cannot reach the location.
     #[schemars(length(max = 800))]
     pub message: String,
 }
 
-/// Members that answered with different hashes of their keys, up to one revision and one compaction, twice.
+/// Members that twice reported different hashes of their keys for the same revision and compaction.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberDivergence {
@@ -238,7 +242,7 @@ pub struct MemberDivergence {
     pub time: Time,
 }
 
-/// Members that answered with one hash of their keys, which is that of a snapshot, too.
+/// Members that reported the same hash of their keys, which also matches the hash of a snapshot.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberAgreement {
@@ -264,14 +268,15 @@ impl MemberAgreement {
     }
 }
 
-/// Free space on a master, bytes.
+/// Free disk space on a control-plane node, in bytes.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FreeBytes {
-    /// On the file system of etcd's data directory, minus what a restore leaves free: 5 %, at most 4 GiB.
+    /// Free space on the file system of etcd's data directory, minus the reserve that a restore leaves free (5%, at
+    /// most 4 GiB).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub data_dir: Option<i64>,
-    /// On the file system where the agent buffers uploads (the spool).
+    /// Free space on the file system where the agent buffers uploads (the spool).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub spool: Option<i64>,
 }
@@ -289,7 +294,7 @@ pub struct ClientCertificateStatus {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LastRestore {
-    /// Identity of the restore.
+    /// ID of the restore.
     #[schemars(length(max = 64))]
     pub restore_id: String,
     /// Name of the EtcdRestore.
@@ -298,27 +303,27 @@ pub struct LastRestore {
     pub ref_: String,
     /// The spec.attempt of the EtcdRestore.
     pub attempt: i32,
-    /// How it ended.
+    /// How the restore ended.
     #[schemars(length(max = 64))]
     pub outcome: String,
-    /// The outcome, explained for people.
+    /// Human-readable description of the outcome.
     #[serde(default)]
     #[schemars(length(max = 4096))]
     pub message: String,
-    /// The backup that was restored, or was to be, where it is known.
+    /// ID of the backup that the restore used, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub backup_id: Option<String>,
     /// etcd's revision after the restore.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<i64>,
-    /// How long the API was down, seconds.
+    /// How long the Kubernetes API was down, in seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outage_seconds: Option<i64>,
-    /// When it ended.
+    /// When the restore ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time: Option<Time>,
-    /// Spec of the EtcdRestore, approval blanked, as JSON.
+    /// Spec of the EtcdRestore as JSON, with an empty approval.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16384))]
     pub spec: Option<String>,

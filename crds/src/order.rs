@@ -39,7 +39,7 @@ macro_rules! hex_text {
 
         #[doc = concat!("A text that is no ", stringify!($name), ".")]
         #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-        #[error("{0:?} is not made of {digits} hex digits", digits = $digits)]
+        #[error("{0:?} must consist of {digits} hex digits", digits = $digits)]
         pub struct $error(pub String);
 
         impl $name {

@@ -112,10 +112,10 @@ impl<'de> Deserialize<'de> for Quantity {
 fn size_rules() -> serde_json::Value {
     json!([{
         "rule": "isQuantity(string(self)) && !quantity(string(self)).isLessThan(quantity('0'))",
-        "message": "write a size as a quantity, such as 512Mi or 8Gi (no space, no \"GB\")",
+        "message": "a size must be a Kubernetes quantity, such as 512Mi or 8Gi (no space, no \"GB\")",
     }, {
         "rule": "!string(self).matches('[mun]$')",
-        "message": "m means thousandths: write 10M or 10Mi for ten million bytes",
+        "message": "the suffix m means thousandths of a byte; for ten megabytes, write 10M or 10Mi",
     }])
 }
 

@@ -13,13 +13,14 @@ pub const MOST_REPORT_LINES: usize = 300;
 /// Longest line of a report, characters.
 pub const LONGEST_REPORT_LINE: usize = 400;
 
-/// Which objects come back, out of which backup. Any change but of `approval` asks for a new plan.
+/// Which objects to recover, and from which backup. Changing any field except `approval` creates a new plan.
 #[derive(CustomResource, KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[kube(
     group = "etcd.lifeboat.dev",
     version = "v1alpha1",
     kind = "EtcdRecovery",
-    doc = "Takes objects back out of a backup, once, with the rights of a ServiceAccount. etcd is not restored.",
+    doc = "A request to copy individual objects from a backup into the running cluster. It runs once, with the \
+           permissions of a ServiceAccount, and does not restore etcd.",
     plural = "etcdrecoveries",
     namespaced,
     status = "EtcdRecoveryStatus",
@@ -41,16 +42,17 @@ pub const LONGEST_REPORT_LINE: usize = 400;
 #[cfg_attr(test, kube(cel))]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = Rule::new("has(self.targetNamespace) || has(self.objects) || has(self.selector)")
-    .message("say what to recover: set targetNamespace, objects or selector"))]
+    .message("specify what to recover: set targetNamespace, objects or selector"))]
 #[x_kube(validation = Rule::new("!(has(self.objects) && has(self.selector))")
     .message("set objects or selector, not both"))]
 pub struct EtcdRecoverySpec {
-    /// The EtcdBackup to take the objects from. It is pinned first, and stays pinned.
+    /// The EtcdBackup to recover the objects from. The backup is pinned first, and stays pinned afterwards.
     pub backup_ref: ObjectName,
-    /// The ServiceAccount of this namespace whose permissions are used to read and write the cluster.
+    /// The ServiceAccount in this namespace whose permissions are used to read and write objects in the cluster.
     #[schemars(length(min = 1, max = 253), pattern(r"^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$"))]
     pub service_account_name: String,
-    /// The namespace that the objects were in. Without objects or selector, everything in it is recovered.
+    /// The namespace that the objects were in. If neither objects nor selector is set, everything in the namespace is
+    /// recovered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63), pattern(r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
     pub target_namespace: Option<String>,
@@ -58,7 +60,7 @@ pub struct EtcdRecoverySpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 256), inner(length(max = 600)))]
     pub objects: Vec<String>,
-    /// Recover only objects with these labels, as for `kubectl -l`.
+    /// Recover only the objects that match this label selector, as in `kubectl -l`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 1024))]
     pub selector: Option<String>,
@@ -68,14 +70,14 @@ pub struct EtcdRecoverySpec {
     /// Bind recovered PersistentVolumeClaims to their old volumes again, if those still exist.
     #[serde(default)]
     pub bind_volumes: bool,
-    /// The age identity for an encrypted backup.
+    /// The Secret key that contains the private key (age identity) for an encrypted backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub identity_secret_ref: Option<KeySelector>,
-    /// Copy status.approvalCode here to start the recovery. Any other value starts nothing.
+    /// To start the recovery, set this to the value of status.approvalCode. Any other value does not start it.
     #[serde(default)]
     #[schemars(length(max = 64))]
     pub approval: String,
-    /// Raise it for a new plan of the same request.
+    /// Increase this number to create a new plan for the same request.
     #[serde(default = "default_attempt")]
     #[schemars(range(min = 1))]
     pub attempt: i32,
@@ -93,17 +95,17 @@ impl EtcdRecoverySpec {
     }
 }
 
-/// What is known of a recovery.
+/// The observed state of a recovery.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("default" = crate::schema::status_default()))]
 #[x_kube(validation = Rule::new(crate::work::EXECUTION_IS_ASSIGNED)
     .message(crate::work::EXECUTION_IS_ASSIGNED_MESSAGE))]
 pub struct EtcdRecoveryStatus {
-    /// Generation the operator last saw; -1 before the first time.
+    /// The generation that the operator last processed; -1 if it has not processed the object yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// Ready, PlanReady, Complete, Failed.
+    /// Conditions of the types Ready, PlanReady, Complete and Failed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
@@ -111,35 +113,35 @@ pub struct EtcdRecoveryStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub request_digest: Option<String>,
-    /// What would be done.
+    /// What the recovery would do.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plan: Option<RecoveryReport>,
-    /// Copy it into spec.approval to start. It fits this plan of this object alone.
+    /// To start the recovery, copy this value to spec.approval. It is valid only for this plan of this object.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub approval_code: Option<String>,
-    /// What was done.
+    /// What the recovery did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<RecoveryReport>,
-    /// Why there is no plan, or no outcome.
+    /// Why the planning or the recovery failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<TaskError>,
-    /// Which master's agent the operator has asked to plan or carry out the recovery.
+    /// The node whose agent the operator has assigned to plan or perform the recovery.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub assignment: Option<Assignment>,
-    /// Progress and result of that task, written by the agent.
+    /// Progress and result of the assigned task, written by the agent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub execution: Option<Execution<RecoveryResult>>,
 }
 
-/// A plan, or what came of it.
+/// The plan or the outcome of a recovery.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RecoveryReport {
     /// Number of objects that are written.
     pub objects: i64,
-    /// Number of objects that are refused, or still being deleted.
+    /// Number of objects that are rejected, or are still being deleted.
     pub blocked: i64,
-    /// The plan or outcome in detail, as lines for people.
+    /// Human-readable details of the plan or the outcome.
     #[schemars(length(max = MOST_REPORT_LINES), inner(length(max = LONGEST_REPORT_LINE)))]
     pub lines: Vec<String>,
     /// Digest of the plan's steps.
@@ -147,13 +149,13 @@ pub struct RecoveryReport {
     pub digest: String,
 }
 
-/// Result of a task on a recovery: one of its fields.
+/// Result of a task on a recovery. Only one of the fields is set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RecoveryResult {
-    /// A plan; nothing was written.
+    /// The plan. No objects were written.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plan: Option<RecoveryReport>,
-    /// The approved plan was carried out.
+    /// The outcome of applying the approved plan.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<RecoveryReport>,
     /// Why the task failed.

@@ -24,7 +24,7 @@ pub struct KeySelector {
     /// Name of the ConfigMap or Secret.
     #[schemars(length(min = 1, max = 253))]
     pub name: String,
-    /// Key within it.
+    /// Key in the ConfigMap or Secret.
     #[schemars(length(min = 1, max = 253))]
     pub key: String,
 }

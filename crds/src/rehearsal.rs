@@ -12,10 +12,11 @@ pub const SNAPSHOT_KEPT_FOR: std::time::Duration = std::time::Duration::from_sec
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RehearsalSpec {
-    /// A cron line like spec.schedule, in the same time zone. The first rehearsal does not wait for it.
+    /// A cron expression like spec.schedule, in the same time zone. The first rehearsal does not wait for the scheduled
+    /// time.
     #[schemars(length(min = 1, max = 128))]
     pub schedule: String,
-    /// Longest time for one rehearsal, seconds.
+    /// Timeout for one rehearsal, in seconds.
     #[serde(default = "default_timeout_seconds")]
     #[schemars(range(min = 60, max = 86400))]
     pub timeout_seconds: i64,
@@ -25,31 +26,31 @@ fn default_timeout_seconds() -> i64 {
     1800
 }
 
-/// What is known of a schedule's rehearsals.
+/// The observed state of a schedule's rehearsals.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RehearsalStatus {
-    /// The backup that is being rehearsed, or was last.
+    /// The backup that is being rehearsed, or was rehearsed last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup_ref: Option<ObjectName>,
     /// When the last rehearsal ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_completion_time: Option<Time>,
-    /// When the last good one ended.
+    /// When the last successful rehearsal ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_success_time: Option<Time>,
-    /// What the last rehearsal proved, or why it failed.
+    /// What the last rehearsal verified, or why it failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_result: Option<RehearsalResult>,
 }
 
-/// What a rehearsal found.
+/// The result of a rehearsal.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RehearsalResult {
-    /// What was proven.
+    /// What the rehearsal verified.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub summary: String,
-    /// Why it failed.
+    /// Why the rehearsal failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<TaskError>,
 }

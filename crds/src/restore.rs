@@ -16,15 +16,16 @@ use crate::{Condition, Time};
 #[doc(hidden)]
 pub use self::WorkersStatus as Workers;
 
-/// A request to restore etcd: the whole cluster from a backup, or one member from the quorum. Nothing happens before
-/// its plan is approved. Write access to this kind equals cluster-admin.
+/// A request to restore the whole etcd cluster from a backup, or to repair one member from the other members. Nothing
+/// changes until the plan is approved. Write access to this kind is equivalent to cluster-admin.
 #[derive(CustomResource, KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[kube(
     group = "etcd.lifeboat.dev",
     version = "v1alpha1",
     kind = "EtcdRestore",
-    doc = "A request to restore etcd: the whole cluster from a backup, or one member from the quorum. Nothing \
-           happens before its plan is approved. Write access to this kind equals cluster-admin.",
+    doc = "A request to restore the whole etcd cluster from a backup, or to repair one member from the other \
+           members. Nothing changes until the plan is approved. Write access to this kind is equivalent to \
+           cluster-admin.",
     plural = "etcdrestores",
     namespaced,
     status = "EtcdRestoreStatus",
@@ -53,8 +54,7 @@ pub use self::WorkersStatus as Workers;
     validation = Rule::new("has(self.cluster) != has(self.member)").message("set exactly one of cluster, member"),
     validation = Rule::new("has(self.cluster) == has(oldSelf.cluster) && \
                             (!has(self.cluster) || self.cluster == oldSelf.cluster)")
-        .message("cluster is immutable: an EtcdRestore is one request; create a new one, or raise attempt to run \
-                  this one again")
+        .message("cluster is immutable: create a new EtcdRestore, or increase attempt to run this request again")
         .field_path(".cluster")
         .reason(Reason::FieldValueForbidden),
     validation = Rule::new("has(self.member) == has(oldSelf.member) && \
@@ -63,7 +63,7 @@ pub use self::WorkersStatus as Workers;
         .field_path(".member")
         .reason(Reason::FieldValueForbidden),
     validation = Rule::new("!oldSelf.cancel || self.cancel || self.attempt > oldSelf.attempt")
-        .message("cancel cannot be taken back; raise attempt (with cancel: false) to run the request again")
+        .message("cancel cannot be unset; to run the request again, increase attempt and set cancel: false")
         .field_path(".cancel")
         .reason(Reason::FieldValueForbidden)
 )]
@@ -71,21 +71,21 @@ pub struct EtcdRestoreSpec {
     /// Restores every member from a backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<ClusterRestore>,
-    /// Re-initialises one member from the quorum.
+    /// Repairs one member: it leaves the etcd cluster, and rejoins with the data of the other members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member: Option<MemberRestore>,
-    /// Copy status.plan.approvalCode here to start the restore. Any other value starts nothing.
+    /// To start the restore, set this to the value of status.plan.approvalCode. Any other value does not start it.
     #[serde(default)]
     #[schemars(length(max = 64))]
     pub approval: String,
-    /// Raise it to run the same request again.
+    /// Increase this number to run the same request again.
     #[serde(default = "default_attempt")]
     #[schemars(range(min = 1))]
     #[x_kube(validation = Rule::new("self >= oldSelf")
-        .message("attempt never decreases; raise it to run the same request again")
+        .message("attempt must not decrease; increase it to run the same request again")
         .reason(Reason::FieldValueForbidden))]
     pub attempt: i32,
-    /// Cancels the restore; honoured until the masters have decided to commit or roll back.
+    /// Cancels the restore. This has no effect once the nodes have decided to commit or roll back.
     #[serde(default)]
     pub cancel: bool,
     /// Restore even if a node's encryption configuration cannot read the backup's Secrets or other objects. Turns the
@@ -104,28 +104,31 @@ fn default_attempt() -> i32 {
 pub struct ClusterRestore {
     /// The backup to restore: set exactly one of backupRef, latest, archive.
     pub from: RestoreSource,
-    /// Masters that are destroyed, or will be wiped before they are powered on. Every other known master takes part.
+    /// Control-plane nodes that are destroyed, or that will be wiped before they are powered on again. All other known
+    /// control-plane nodes take part in the restore.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 9), extend("x-kubernetes-list-type" = "set"))]
     pub lost: Vec<NodeName>,
-    /// Location through which the masters coordinate the restore; needed if the backup's location is ReadOnly.
+    /// The location that the nodes use to coordinate the restore. Required if the backup's location is ReadOnly.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub coordination_ref: Option<ObjectName>,
-    /// After the masters' decision, and before any API server starts, wait for `lifeboat restore release`.
+    /// Pause after the nodes have decided to commit, and before any API server starts, until you run `lifeboat restore
+    /// release`.
     #[serde(default)]
     pub hold_before_release: bool,
-    /// Whether the state about to be replaced is backed up first. Required: no restore without that, unless etcd no
-    /// longer serves. BestEffort: tried once. Skip: not taken.
+    /// Whether the current state is backed up before it is replaced. Required: the restore does not continue without
+    /// this backup, unless etcd is no longer serving requests. BestEffort: the backup is attempted once. Skip: no
+    /// backup is taken.
     #[serde(default)]
     pub safety_backup: SafetyBackup,
-    /// Where the identity for an encrypted backup comes from.
+    /// Where to find the private key (age identity) for an encrypted backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub decryption: Option<Decryption>,
-    /// Which kubelets are restarted afterwards: ControlPlane (the masters'), All (also the workers', one after another)
-    /// or None.
+    /// Which kubelets are restarted after the restore. ControlPlane: those of the control-plane nodes. All: also those
+    /// of the worker nodes, one at a time. None: no kubelet is restarted.
     #[serde(default)]
     pub restart_kubelets: RestartKubelets,
-    /// Time limits for staging the data and for the outage of the API.
+    /// Timeouts for staging the data and for the outage of the Kubernetes API.
     #[serde(default)]
     pub timeouts: RestoreTimeouts,
 }
@@ -136,18 +139,18 @@ pub struct ClusterRestore {
 #[x_kube(validation = Rule::new("[has(self.backupRef), has(self.latest), has(self.archive)].exists_one(x, x)")
     .message("set exactly one of backupRef, latest, archive"))]
 pub struct RestoreSource {
-    /// An EtcdBackup of this namespace, by name or by its backupId.
+    /// An EtcdBackup in this namespace, by name or by backup ID.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup_ref: Option<ObjectName>,
-    /// The newest good backup of a schedule or in a location.
+    /// The newest successful backup of a schedule or in a location.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub latest: Option<LatestBackup>,
-    /// An archive that need not have an EtcdBackup.
+    /// A backup in a location, by its ID. It does not need to have an EtcdBackup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub archive: Option<ArchiveReference>,
 }
 
-/// The newest good backup of a schedule or in a location.
+/// The newest successful backup of a schedule or in a location.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = Rule::new("[has(self.scheduleRef), has(self.locationRef)].exists_one(x, x)")
@@ -164,39 +167,40 @@ pub struct LatestBackup {
     pub not_after: Option<Time>,
 }
 
-/// An archive by its place in a location.
+/// A backup, identified by its location and its ID.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ArchiveReference {
-    /// The EtcdBackupLocation that holds the archive.
+    /// The EtcdBackupLocation in which the backup is stored.
     pub location_ref: ObjectName,
-    /// The archive's backupId, as `lifeboat backup list` shows it.
+    /// ID of the backup, as shown by `lifeboat backup list`.
     #[schemars(length(min = 1, max = 64))]
     pub backup_id: String,
 }
 
-/// Backup of the state about to be replaced.
+/// Whether the current state is backed up before it is replaced.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum SafetyBackup {
-    /// No restore without it, unless etcd no longer serves.
+    /// The restore does not continue without this backup, unless etcd is no longer serving requests.
     #[default]
     Required,
-    /// Tried once.
+    /// The backup is attempted once.
     BestEffort,
-    /// Not taken.
+    /// No backup is taken.
     Skip,
 }
 
-/// Where the identity for an encrypted backup comes from.
+/// Where to find the private key (age identity) for an encrypted backup.
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = Rule::new("[has(self.identitySecretRef), has(self.hostFile)].exists_one(x, x)")
     .message("set exactly one of identitySecretRef, hostFile"))]
 pub struct Decryption {
-    /// A key of a Secret.
+    /// The key of a Secret that contains the private key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub identity_secret_ref: Option<KeySelector>,
-    /// A file on the masters, so that the key never enters the cluster.
+    /// Path of a file on the control-plane nodes that contains the private key. Use this to keep the key out of the
+    /// Kubernetes API.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 1024))]
     pub host_file: Option<String>,
@@ -205,24 +209,24 @@ pub struct Decryption {
 /// Which kubelets are restarted after a restore.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum RestartKubelets {
-    /// Those of the masters.
+    /// The kubelets of the control-plane nodes.
     #[default]
     ControlPlane,
     /// None.
     None,
-    /// All, workers one after another.
+    /// All kubelets. Those of the worker nodes are restarted one at a time.
     All,
 }
 
-/// Bounds on time of a restore.
+/// The timeouts of a restore.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RestoreTimeouts {
-    /// Longest time to download the backup and put its data on each master's disk, seconds.
+    /// Timeout for downloading the backup and writing its data to each node's disk, in seconds.
     #[serde(default = "default_stage_seconds")]
     #[schemars(range(min = 60, max = 86400))]
     pub stage_seconds: i64,
-    /// Longest time that the API may be down before the restore is rolled back, seconds.
+    /// Maximum time that the Kubernetes API may be down before the restore is rolled back, in seconds.
     #[serde(default = "default_outage_seconds")]
     #[schemars(range(min = 60, max = 86400))]
     pub outage_seconds: i64,
@@ -242,83 +246,83 @@ impl Default for RestoreTimeouts {
     }
 }
 
-/// Re-initialises one member from the quorum.
+/// Repairs one member: it leaves the etcd cluster, and rejoins with the data of the other members.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberRestore {
-    /// The master whose member is re-initialised (the name of its Node).
+    /// Name of the control-plane node whose member is repaired.
     pub node_name: NodeName,
 }
 
-/// What is known of a restore.
+/// The observed state of a restore.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("default" = crate::schema::status_default()))]
 #[x_kube(validation = Rule::new(crate::work::EXECUTION_IS_ASSIGNED)
     .message(crate::work::EXECUTION_IS_ASSIGNED_MESSAGE))]
 pub struct EtcdRestoreStatus {
-    /// Generation the operator last saw; -1 before the first time.
+    /// The generation that the operator last processed; -1 if it has not processed the object yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// Summary for people.
+    /// Human-readable summary of the state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub phase: Option<String>,
-    /// Ready, PlanReady, Approved, Complete, Failed, RolledBack, ClusterHealthy, Undone.
+    /// Conditions of the types Ready, PlanReady, Approved, Complete, Failed, RolledBack, ClusterHealthy and Undone.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
-    /// Which master's agent the operator has asked to plan the restore or write its order.
+    /// The node whose agent the operator has assigned to plan or start the restore.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub assignment: Option<Assignment>,
-    /// Progress and result of that task, written by the agent.
+    /// Progress and result of the assigned task, written by the agent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub execution: Option<Execution<RestoreResult>>,
-    /// Cluster (all masters) or Member (one member).
+    /// Cluster for a restore of all members, or Member for the repair of one member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub kind: Option<String>,
-    /// How many of the masters that take part have reported, such as "2/3".
+    /// How many of the participating nodes have reported, such as "2/3".
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub nodes_ready: Option<String>,
     /// The spec.attempt that this status describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attempt: Option<i32>,
-    /// Identity of the restore, the same for a re-created object.
+    /// ID of the restore. It stays the same if the object is re-created.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub restore_id: Option<String>,
-    /// The backup: that of the plan, and in the end the one that the masters name.
+    /// ID of the backup in the plan. After the restore, the ID that the nodes report.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub backup_id: Option<String>,
-    /// The step that the restore is at, such as "4/10 Quiesce".
+    /// The current step of the restore, such as "4/10 Quiesce".
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub step: Option<String>,
-    /// What the restore would do. Read it before you approve.
+    /// What the restore would do. Review the plan before you approve it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plan: Option<RestorePlan>,
-    /// Progress of each master, written by its agent.
+    /// Progress of each control-plane node, written by its agent.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 9))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["nodeName".into()]))]
     pub nodes: Vec<NodeProgress>,
-    /// Commit or Rollback, once recorded.
+    /// The nodes' decision, once it is recorded: Commit or Rollback.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub decision: Option<String>,
     /// Revision of the restored cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restored_revision: Option<i64>,
-    /// How long the API was down, seconds.
+    /// How long the Kubernetes API was down, in seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outage_seconds: Option<i64>,
-    /// Whether the worker nodes came back after the restore.
+    /// Whether the worker nodes reconnected after the restore.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workers: Option<WorkersStatus>,
-    /// The checks behind the condition ClusterHealthy: for each, the worst result that any node reported.
+    /// The checks that determine the ClusterHealthy condition. Each shows the worst result that any node reported.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     pub checks: Vec<ClusterCheck>,
@@ -331,51 +335,51 @@ pub struct EtcdRestoreStatus {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SafetyBackupReference {
-    /// Its backupId.
+    /// ID of the safety backup.
     #[schemars(length(max = 64))]
     pub backup_id: String,
-    /// Name of the location that stores it; absent if version 0.2 or older took it.
+    /// Name of the location in which the safety backup is stored. Absent if it was taken by version 0.2 or older.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub location: Option<String>,
-    /// Whether an undo needs an age identity.
+    /// Whether the safety backup is encrypted, so that an undo needs the private key (age identity).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub encrypted: bool,
-    /// UID of the cluster that it belongs to, if the restore replaced that cluster with another one.
+    /// UID of the cluster that the safety backup belongs to, if the restore replaced that cluster with another one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub replaced_cluster: Option<String>,
-    /// The node that took it. `lifeboat restore undo` runs there.
+    /// The node that took the safety backup. Run `lifeboat restore undo` on this node.
     pub node_name: NodeName,
 }
 
-/// Result of the tasks Plan and Order.
+/// Result of a Plan or Order task.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RestoreResult {
     /// Why the task failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<TaskError>,
-    /// Plan: what the agent found out.
+    /// Result of a Plan task: the information that the agent collected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plan: Option<PlanReport>,
-    /// Order: the order that the masters carry out.
+    /// Result of an Order task: the restore request that the nodes perform.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub order: Option<OrderReport>,
-    /// Plan for one member: what its agent found out.
+    /// Result of a Plan task for a member repair: the information that the member's agent collected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member: Option<MemberReport>,
-    /// Order for one member: how the re-initialisation ended.
+    /// Result of an Order task for a member repair: how the repair ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ended: Option<MemberEnd>,
 }
 
-/// What an agent found out about the member of its own master; the operator makes the plan of it.
+/// The information that an agent collected about the member on its node. The operator creates the plan from it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberReport {
-    /// The master whose member would be re-initialised.
+    /// The control-plane node whose member would be repaired.
     pub master: PlannedMember,
-    /// The member's state, and whether the others keep quorum without it.
+    /// The member's state, and whether the other members have quorum without it.
     pub member: MemberPlan,
     /// Blockers and warnings for the plan.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -383,28 +387,28 @@ pub struct MemberReport {
     pub findings: Vec<Finding>,
 }
 
-/// One member as it is, and whether the others can spare it.
+/// The state of one member, and whether the other members have quorum without it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberPlan {
-    /// The master whose member it is.
+    /// The control-plane node on which the member runs.
     pub node_name: NodeName,
-    /// Its id now, 16 hex digits; absent where etcd does not list it.
+    /// The member's current ID, as 16 hex digits. Absent if etcd does not list the member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub member_id: Option<String>,
-    /// The member's current state, for people.
+    /// Human-readable description of the member's current state.
     #[serde(default)]
     #[schemars(length(max = 1024))]
     pub state: String,
-    /// How many members vote and how many are needed for quorum, for people.
+    /// Human-readable description of how many members vote, and how many are needed for quorum.
     #[serde(default)]
     #[schemars(length(max = 1024))]
     pub quorum: String,
-    /// Size of the database that it gets from the others.
+    /// Size of the database that the member will receive from the other members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub database_size: Option<Quantity>,
-    /// Free space on the file system of its data directory.
+    /// Free space on the file system of the member's data directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub free: Option<Quantity>,
 }
@@ -417,54 +421,56 @@ impl MemberPlan {
     }
 }
 
-/// How the re-initialisation of one member ended, as its master tells.
+/// How the repair of one member ended, as reported by its node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberEnd {
-    /// Identity of the run.
+    /// ID of the repair.
     #[schemars(length(max = 64))]
     pub restore_id: String,
-    /// True if the member rejoined as a new member; false if its old data is in place.
+    /// True if the member rejoined as a new member. False if it still has its old data.
     pub rejoined: bool,
-    /// The outcome, explained for people.
+    /// Human-readable description of the outcome.
     #[schemars(length(max = 4096))]
     pub message: String,
 }
 
-/// What an agent found out for a plan; the operator makes the plan of it.
+/// The information that an agent collected for a plan. The operator creates the plan from it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PlanReport {
-    /// The backup, as its manifest says.
+    /// The backup, as described by its `manifest.json`.
     pub backup: PlannedBackup,
-    /// Size of the snapshot, bytes.
+    /// Size of the snapshot, in bytes.
     pub size_bytes: i64,
-    /// Version of the etcd that was backed up.
+    /// Version of etcd when the backup was taken.
     #[schemars(length(max = 64))]
     pub etcd_version: String,
-    /// Members of the running cluster, as etcd lists them; without versions.
+    /// Members of the running cluster, as listed by etcd, without their versions.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 9))]
     pub members: Vec<ListedMember>,
-    /// etcd's cluster id now, 16 hex digits.
+    /// etcd's current cluster ID, as 16 hex digits.
     #[schemars(length(max = 64))]
     pub cluster_id: String,
     /// Revision of the running cluster.
     pub revision: i64,
-    /// When the agent looked.
+    /// When the agent collected this information.
     pub time: Time,
-    /// What changed since the backup, by resource; empty if it could not be compared, which a finding then says.
+    /// What changed since the backup, by resource. Empty if the comparison was not possible, in which case there is a
+    /// warning.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 500))]
     pub changes: Vec<ResourceChanges>,
-    /// Volumes that need a restore of their own.
+    /// Persistent volumes that were created or deleted since the backup. Their contents must be restored separately.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub persistent_volumes: Option<AffectedVolumes>,
     /// Blockers and warnings for the plan.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub findings: Vec<Finding>,
-    /// More warnings for the plan. An older operator ignores these, whereas an unknown kind in findings blocks.
+    /// Additional warnings for the plan. An older operator ignores these, whereas it treats an unknown kind in findings
+    /// as a blocker.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub warnings: Vec<Finding>,
@@ -478,22 +484,23 @@ pub struct PlanReport {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ListedMember {
-    /// Its name; empty for one that was added and never started.
+    /// Name of the member. Empty if it was added but never started.
     #[schemars(length(max = 253))]
     pub name: String,
-    /// Its peer URLs.
+    /// Peer URLs of the member.
     #[serde(rename = "peerURLs")]
     #[schemars(length(max = 16), inner(length(max = 512)))]
     pub peer_urls: Vec<String>,
-    /// Whether it is a learner.
+    /// Whether the member is a learner.
     #[serde(default)]
     pub is_learner: bool,
 }
 
-/// Something that speaks against a restore, or is to be known before it is approved.
+/// A blocker or a warning in a plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Finding {
-    /// Kind of the blocker or warning. A kind that the operator does not know, from a newer agent, is a blocker.
+    /// Kind of the blocker or warning. If a newer agent reports a kind that the operator does not know, the operator
+    /// treats it as a blocker.
     #[schemars(length(max = 64))]
     pub kind: String,
     /// What was found, and what to do about it.
@@ -501,22 +508,22 @@ pub struct Finding {
     pub message: String,
 }
 
-/// The order that counts.
+/// The active restore request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct OrderReport {
-    /// Identity of the restore.
+    /// ID of the restore.
     #[schemars(length(max = 64))]
     pub restore_id: String,
     /// The revision from which the restored cluster continues.
     pub bump_to: i64,
 }
 
-/// What a restore would do; frozen once made.
+/// What a restore would do. A plan does not change after it is created.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RestorePlan {
-    /// Copy it into spec.approval to start.
+    /// To start the restore, copy this value to spec.approval.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub approval_code: Option<String>,
@@ -527,45 +534,45 @@ pub struct RestorePlan {
     /// The backup that would be restored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<PlannedBackup>,
-    /// The masters that take part.
+    /// The control-plane nodes that take part in the restore.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 9))]
     pub members: Vec<PlannedMember>,
-    /// The masters that were declared lost, and do not take part.
+    /// The control-plane nodes that were declared lost, and do not take part in the restore.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 9))]
     pub lost: Vec<PlannedMember>,
-    /// The one member that is to be re-initialised, where no backup is restored.
+    /// The member that would be repaired. Set only for a member repair, which does not use a backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member: Option<MemberPlan>,
-    /// The span of time and revisions whose changes the restore undoes.
+    /// The time range and the number of revisions whose changes the restore reverts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub data_loss: Option<DataLoss>,
     /// What changed since the backup, by resource.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 500))]
     pub changes: Vec<ResourceChanges>,
-    /// Volumes that need a restore of their own.
+    /// Persistent volumes that were created or deleted since the backup. Their contents must be restored separately.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub persistent_volumes: Option<AffectedVolumes>,
     /// Lifeboat's own settings that the restore reverts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 200))]
     pub reverted_settings: Vec<RevertedSetting>,
-    /// Free space needed on each master's file system for etcd's data.
+    /// Free space that each node needs on the file system of etcd's data directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disk_needed: Option<Quantity>,
-    /// Estimate of how long the API will be down, seconds.
+    /// Estimate of how long the Kubernetes API will be down, in seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub estimated_outage_seconds: Option<i64>,
     /// The revision from which the restored cluster continues.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bump_to: Option<i64>,
-    /// What to know before approving, each as `Kind: message`.
+    /// Warnings to review before you approve the plan, each as `Kind: message`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(max = 1024)))]
     pub warnings: Vec<String>,
-    /// What must be fixed before the plan can be approved, each as `Kind: message`.
+    /// Problems that you must fix before the plan can be approved, each as `Kind: message`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(max = 1024)))]
     pub blockers: Vec<String>,
@@ -582,12 +589,12 @@ impl RestorePlan {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PlannedBackup {
-    /// The backupId: the name of the archive in its location.
+    /// ID of the backup, which is its name in the location.
     #[schemars(length(max = 64))]
     pub backup_id: String,
-    /// Newest revision in it.
+    /// Newest revision in the backup.
     pub revision: i64,
-    /// When it was taken.
+    /// When the backup was taken.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time: Option<Time>,
     /// SHA-256 of the snapshot file.
@@ -597,30 +604,30 @@ pub struct PlannedBackup {
     #[serde(default)]
     #[schemars(length(max = 64))]
     pub cluster: String,
-    /// contentHash of the snapshot; empty where it was never verified.
+    /// The snapshot's contentHash. Empty if the backup was never verified.
     #[serde(default)]
     #[schemars(length(max = 128))]
     pub content_hash: String,
-    /// Name of the EtcdBackupLocation that holds it.
+    /// Name of the EtcdBackupLocation in which the backup is stored.
     #[serde(default)]
     #[schemars(length(max = 253))]
     pub location: String,
 }
 
-/// A master of a plan.
+/// A control-plane node in a plan.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PlannedMember {
-    /// Name of the master's Node.
+    /// Name of the control-plane node.
     pub node_name: NodeName,
-    /// Name of its member.
+    /// Name of the node's etcd member.
     #[schemars(length(max = 253))]
     pub name: String,
-    /// The URL at which the other members reach its member.
+    /// The URL at which the other members reach this member.
     #[serde(rename = "peerURL")]
     #[schemars(length(max = 512))]
     pub peer_url: String,
-    /// Kind of control plane.
+    /// Type of control plane.
     #[schemars(length(max = 64))]
     pub platform: String,
     /// Version of etcd.
@@ -628,7 +635,7 @@ pub struct PlannedMember {
     pub version: String,
 }
 
-/// What goes back.
+/// The changes that a restore reverts.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct DataLoss {
     /// Time of the backup.
@@ -637,49 +644,49 @@ pub struct DataLoss {
     /// Time of the plan.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<Time>,
-    /// Number of revisions between the backup and the plan, without those that restores skipped.
+    /// Number of revisions between the backup and the plan, excluding those that earlier restores skipped.
     pub revisions: i64,
 }
 
 /// Changes of one resource since the backup.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ResourceChanges {
-    /// Such as `deployments`.
+    /// Name of the resource, such as `deployments`.
     #[schemars(length(max = 253))]
     pub resource: String,
-    /// Objects that would vanish.
+    /// Number of objects that were created since the backup. The restore removes them.
     pub created: i64,
-    /// Objects that would come back.
+    /// Number of objects that were deleted since the backup. The restore re-creates them.
     pub deleted: i64,
-    /// Objects that would go back to an older state.
+    /// Number of objects that were modified since the backup. The restore reverts them.
     pub modified: i64,
 }
 
-/// Volumes that need a restore of their own; their contents are not in etcd.
+/// Persistent volumes that must be restored separately, because their contents are not stored in etcd.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AffectedVolumes {
-    /// PersistentVolumes created since the backup: their objects will be missing after the restore.
+    /// PersistentVolumes that were created since the backup. Their objects will be missing after the restore.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 500), inner(length(max = 253)))]
     pub missing_after: Vec<String>,
-    /// PersistentVolumes deleted since the backup: their objects will reappear.
+    /// PersistentVolumes that were deleted since the backup. Their objects will exist again after the restore.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 500), inner(length(max = 253)))]
     pub reappear: Vec<String>,
 }
 
-/// How far one master is.
+/// Progress of one control-plane node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct NodeProgress {
-    /// Name of the master's Node.
+    /// Name of the control-plane node.
     pub node_name: NodeName,
-    /// The step of the restore that this master is at.
+    /// The current step of the restore on this node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub step: Option<String>,
-    /// Details of that step, for people.
+    /// Human-readable details of the current step.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 4096))]
     pub message: Option<String>,
@@ -688,42 +695,43 @@ pub struct NodeProgress {
     pub time: Option<Time>,
 }
 
-/// How the other nodes fared.
+/// The state of the worker nodes after a restore.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct WorkersStatus {
     /// Number of worker nodes.
     pub total: i32,
     /// Number of workers whose Node leases are being renewed again.
     pub back: i32,
-    /// Workers whose Node leases are not being renewed; the first fifty.
+    /// The first 50 workers whose Node leases are not being renewed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 50))]
     pub silent: Vec<NodeName>,
-    /// Progress of restarting the workers' kubelets, if that was requested and the operator may do it.
+    /// Progress of restarting the workers' kubelets. Set only if the restart was requested and the operator is allowed
+    /// to perform it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restarts: Option<KubeletRestarts>,
 }
 
-/// How far the kubelets of workers are restarted: one after another, in the order of the nodes' names.
+/// Progress of restarting the workers' kubelets. They are restarted one at a time, sorted by node name.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct KubeletRestarts {
-    /// Number of workers that came back after their kubelet was restarted.
+    /// Number of workers that reconnected after their kubelet was restarted.
     pub restarted: i32,
-    /// The worker whose kubelet is being restarted, or was last.
+    /// The worker whose kubelet is being restarted, or was restarted last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node_name: Option<NodeName>,
-    /// When that worker's restart began; absent once it is over.
+    /// When that worker's restart began. Absent once it has finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start_time: Option<Time>,
-    /// Workers that were skipped because they were silent or not Ready; the first fifty.
+    /// The first 50 workers that were skipped because they were not reporting or not Ready.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 50))]
     pub skipped: Vec<NodeName>,
     /// When the restarts ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub completion_time: Option<Time>,
-    /// Why the restarts ended before every worker was handled.
+    /// Why the restarts stopped before all workers were handled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub problem: Option<String>,

@@ -15,13 +15,13 @@ use crate::{Assignment, Condition, Execution, Time};
 #[doc(hidden)]
 pub use self::{HistoryLimits as History, RetainedBackups as Retained};
 
-/// When etcd is backed up, where to, and how many backups are kept.
+/// Defines when etcd is backed up, where the backups are stored, and how many are kept.
 #[derive(CustomResource, KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[kube(
     group = "etcd.lifeboat.dev",
     version = "v1alpha1",
     kind = "EtcdBackupSchedule",
-    doc = "When etcd is backed up, where to, and how many backups are kept.",
+    doc = "Defines when etcd is backed up, where the backups are stored, and how many are kept.",
     plural = "etcdbackupschedules",
     namespaced,
     status = "EtcdBackupScheduleStatus",
@@ -30,7 +30,7 @@ pub use self::{HistoryLimits as History, RetainedBackups as Retained};
     category = "lifeboat",
     selectable = ".status.assignment.nodeName",
     validation = Rule::new("self.metadata.name.size() <= 40")
-        .message("choose a name of at most 40 characters: backups append a time to it")
+        .message("the name must have at most 40 characters, because a timestamp is appended to it to name each backup")
         .reason(Reason::FieldValueInvalid),
     printcolumn(name = "Schedule", type_ = "string", json_path = ".spec.schedule"),
     printcolumn(name = "Suspend", type_ = "boolean", json_path = ".spec.suspend"),
@@ -49,25 +49,28 @@ pub use self::{HistoryLimits as History, RetainedBackups as Retained};
 #[cfg_attr(test, kube(cel))]
 #[serde(rename_all = "camelCase")]
 pub struct EtcdBackupScheduleSpec {
-    /// Five fields (minute, hour, day of month, month, day of week), or @hourly, @daily, @midnight, @weekly, @monthly,
-    /// @yearly, @annually.
+    /// A cron expression with five fields (minute, hour, day of month, month, day of week), or one of @hourly, @daily,
+    /// @midnight, @weekly, @monthly, @yearly and @annually.
     #[schemars(length(min = 1, max = 128))]
     pub schedule: String,
     /// IANA name of the schedule's time zone, such as Europe/Berlin.
     #[serde(default = "default_time_zone")]
     #[schemars(length(min = 1, max = 64))]
     pub time_zone: String,
-    /// While true, no scheduled runs start. Running ones finish; the annotation run-now still starts one.
+    /// If true, no scheduled runs start. Backups that are already running continue, and the run-now annotation still
+    /// starts a run.
     #[serde(default)]
     pub suspend: bool,
-    /// Take the first backup at once instead of waiting for the first scheduled time.
+    /// Take the first backup immediately, instead of waiting for the first scheduled time.
     #[serde(default)]
     pub run_on_create: bool,
-    /// A missed run is still started, once, within this many seconds. Default: half the interval.
+    /// Deadline in seconds for starting a run that missed its scheduled time. A missed run is started only once.
+    /// Default: half the interval.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 10, max = 31_536_000))]
     pub starting_deadline_seconds: Option<i64>,
-    /// Spreads the runs of several schedules: each schedule is delayed by its own fixed share of this many seconds.
+    /// Maximum delay of each run, in seconds. Each schedule gets its own fixed delay up to this value, so that several
+    /// schedules do not start at the same time.
     #[serde(default)]
     #[schemars(range(min = 0, max = 86400))]
     pub jitter_seconds: i64,
@@ -75,21 +78,21 @@ pub struct EtcdBackupScheduleSpec {
     /// the running backup and start the new one.
     #[serde(default)]
     pub concurrency_policy: ConcurrencyPolicy,
-    /// Back up this many members at once; each makes its own backup.
+    /// Number of members to back up in each run. Each member produces a separate backup.
     #[serde(default = "default_copies")]
     #[schemars(range(min = 1, max = 9))]
     pub copies: i32,
-    /// Which backups are kept. All others are deleted, even if this field is left out: see the default of each rule.
+    /// Which backups are kept. All other backups are deleted. If you omit this field, the default of each rule applies.
     #[serde(default)]
     pub retention: Retention,
-    /// Apply `retention` also to the archives of earlier schedules of this name, which otherwise stay for ever. For
-    /// tools that delete a schedule and apply it again.
+    /// Also apply `retention` to the backups of earlier schedules with the same name, which are otherwise kept
+    /// indefinitely. Use this with tools that delete and re-create a schedule.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub adopt_archives: bool,
     /// How many EtcdBackups of failed runs are kept.
     #[serde(default)]
     pub history: HistoryLimits,
-    /// Regularly prove that an API server can serve the newest backup. Needs the chart's agent.restore.enabled.
+    /// Regularly test that an API server can serve the newest backup. Requires the chart value agent.restore.enabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rehearsal: Option<RehearsalSpec>,
     /// Template of the EtcdBackups that the schedule creates.
@@ -104,7 +107,7 @@ fn default_copies() -> i32 {
     1
 }
 
-/// What to do when a slot comes while the last run goes on.
+/// What to do when a run is due while the previous run is still in progress.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum ConcurrencyPolicy {
     /// The new run is skipped.
@@ -122,27 +125,28 @@ pub struct Retention {
     #[serde(default = "default_keep_last")]
     #[schemars(range(min = 1, max = 10000))]
     pub keep_last: i32,
-    /// Keep the newest backup of each hour, for this many hours that have one.
+    /// Keep the newest backup of each hour, for this many hours. Hours without a backup are not counted.
     #[serde(default)]
     #[schemars(range(min = 0, max = 10000))]
     pub keep_hourly: i32,
-    /// Keep the newest backup of each day, for this many days that have one.
+    /// Keep the newest backup of each day, for this many days. Days without a backup are not counted.
     #[serde(default = "default_keep_daily")]
     #[schemars(range(min = 0, max = 10000))]
     pub keep_daily: i32,
-    /// Keep the newest backup of each week, for this many weeks that have one.
+    /// Keep the newest backup of each week, for this many weeks. Weeks without a backup are not counted.
     #[serde(default = "default_keep_weekly")]
     #[schemars(range(min = 0, max = 10000))]
     pub keep_weekly: i32,
-    /// Keep the newest backup of each month, for this many months that have one.
+    /// Keep the newest backup of each month, for this many months. Months without a backup are not counted.
     #[serde(default = "default_keep_monthly")]
     #[schemars(range(min = 0, max = 10000))]
     pub keep_monthly: i32,
-    /// Keep the newest backup of each year, for this many years that have one.
+    /// Keep the newest backup of each year, for this many years. Years without a backup are not counted.
     #[serde(default)]
     #[schemars(range(min = 0, max = 10000))]
     pub keep_yearly: i32,
-    /// Delete backups older than this many days, whatever the other rules say, but always keep minimumHealthy.
+    /// Delete backups that are older than this many days, even if another rule would keep them. minimumHealthy still
+    /// applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 36500))]
     pub max_age_days: Option<i32>,
@@ -190,7 +194,8 @@ impl Default for Retention {
 /// How many records of runs are kept.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct HistoryLimits {
-    /// Keep this many EtcdBackups of failed runs. That of a successful run is kept as long as its archive.
+    /// Keep this many EtcdBackups of failed runs. The EtcdBackup of a successful run is kept as long as the backup
+    /// exists in its location.
     #[serde(default = "default_history_failed")]
     #[schemars(range(min = 0, max = 1000))]
     pub failed: i32,
@@ -206,7 +211,7 @@ impl Default for HistoryLimits {
     }
 }
 
-/// What each backup of a schedule looks like.
+/// Template of the EtcdBackups that a schedule creates.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct BackupTemplate {
     /// Labels and annotations of the backups.
@@ -234,59 +239,60 @@ impl TemplateMetadata {
     }
 }
 
-/// What is known of a schedule.
+/// The observed state of a schedule.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("default" = crate::schema::status_default()))]
 #[x_kube(validation = Rule::new(crate::work::EXECUTION_IS_ASSIGNED)
     .message(crate::work::EXECUTION_IS_ASSIGNED_MESSAGE))]
 pub struct EtcdBackupScheduleStatus {
-    /// Generation the operator last saw; -1 before the first time.
+    /// The generation that the operator last processed; -1 if it has not processed the object yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// Ready, LastBackupSucceeded, Rebuildable, WithinObjective, Suspended, Rehearsed.
+    /// Conditions of the types Ready, LastBackupSucceeded, Rebuildable, WithinObjective, Suspended and Rehearsed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
-    /// The schedule in words.
+    /// Human-readable description of the cron expression.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     pub description: Option<String>,
-    /// Next run, RFC 3339 in the schedule's zone.
+    /// Time of the next run, in RFC 3339 format and in the schedule's time zone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub next_run_time: Option<String>,
-    /// The next three runs.
+    /// Times of the next three runs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 3), inner(length(max = 64)))]
     pub upcoming_runs: Vec<String>,
-    /// Longest time between runs, seconds.
+    /// Longest interval between two runs, in seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub interval_seconds: Option<i64>,
     /// Scheduled time of the newest run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_run_time: Option<Time>,
-    /// Completion of the newest good backup.
+    /// When the newest successful backup completed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_success_time: Option<Time>,
     /// The newest backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_backup_ref: Option<ObjectName>,
-    /// The last value of the annotation run-now that was acted on, or the value that marks it as done.
+    /// The last value of the run-now annotation that the operator has handled, or the value that marks the request as
+    /// done.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub last_run_now: Option<String>,
-    /// Runs that failed since the last success.
+    /// Number of runs that failed since the last successful run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub consecutive_failures: Option<i32>,
     /// Scheduled times that passed without a run. Absent if there were none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub missed_runs: Option<MissedRuns>,
-    /// Maximum age that the last success should have: 1.25 × interval + 900 s. Unchanged while spec.schedule is
-    /// invalid.
+    /// Maximum age that the last successful backup should have, in seconds: 1.25 × interval + 900. Keeps its value
+    /// while spec.schedule is invalid.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub objective_seconds: Option<i64>,
-    /// Number, size and age of this schedule's good backups.
+    /// Number, size and age of this schedule's successful backups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retained: Option<RetainedBackups>,
     /// The backups of this schedule that are running.
@@ -296,35 +302,35 @@ pub struct EtcdBackupScheduleStatus {
     /// Times and result of the last rehearsal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rehearsal: Option<RehearsalStatus>,
-    /// Which master's agent the operator has asked to rehearse.
+    /// The node whose agent the operator has assigned to run the rehearsal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub assignment: Option<Assignment>,
-    /// Progress and result of that task, written by the agent.
+    /// Progress and result of the assigned task, written by the agent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub execution: Option<Execution<RehearsalResult>>,
 }
 
-/// Slots of a schedule that passed without a run: missed, or left out.
+/// Scheduled runs that were missed or skipped.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MissedRuns {
-    /// How many runs were missed or skipped since the schedule was created; at most 100 are counted per outage.
+    /// Number of runs that were missed or skipped since the schedule was created. At most 100 are counted per outage.
     pub count: i64,
-    /// When a run was last noted as missed or skipped.
+    /// When a run was last recorded as missed or skipped.
     pub time: Time,
-    /// The message that was reported then.
+    /// The message that was reported for that run.
     #[schemars(length(max = 1024))]
     pub message: String,
 }
 
-/// The good backups of a schedule.
+/// The successful backups of a schedule.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RetainedBackups {
-    /// Number of good backups.
+    /// Number of successful backups.
     pub count: i64,
-    /// Bytes they take in the store.
+    /// Total size of the backups in the store, in bytes.
     pub bytes: i64,
-    /// When the oldest of them was completed.
+    /// When the oldest backup completed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub oldest: Option<Time>,
 }

@@ -8,20 +8,21 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
-/// A setting that differs between the cluster and the backup. Never holds a value of a Secret.
+/// A setting that differs between the cluster and the backup. It never contains the value of a Secret.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RevertedSetting {
     /// Kind and name, such as EtcdBackupSchedule/daily.
     #[schemars(length(max = 300))]
     pub object: String,
-    /// Path of the field, such as spec.retention.keepLast; absent if the whole object vanishes or comes back.
+    /// Path of the field, such as spec.retention.keepLast. Absent if the restore removes or re-creates the whole
+    /// object.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 300))]
     pub field: Option<String>,
-    /// The value now, for people.
+    /// The current value, in human-readable form.
     #[schemars(length(max = 300))]
     pub current: String,
-    /// The value after the restore, for people.
+    /// The value after the restore, in human-readable form.
     #[schemars(length(max = 300))]
     pub restored: String,
 }

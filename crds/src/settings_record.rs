@@ -101,24 +101,24 @@ pub struct SettingsReport {
     /// Identifies the versions of the objects that were compared.
     #[schemars(length(max = 64))]
     pub digest: String,
-    /// Settings that a restore reverted, and that Lifeboat does not follow until you accept or change them.
+    /// Settings that a restore reverted, and that Lifeboat does not apply until you accept or change them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub holds: Vec<RestoreHold>,
-    /// Why the current settings could not be written to settings.json. Until they are, a restore can revert them without
-    /// a hold.
+    /// Why the current settings could not be written to settings.json. Until they are written, a restore can revert
+    /// them without creating a hold.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 4096))]
     pub error: Option<String>,
 }
 
-/// A setting that a restore reverted, and that Lifeboat does not follow.
+/// A setting that a restore reverted, and that Lifeboat does not apply.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RestoreHold {
     /// To accept the restored setting, set the annotation etcd.lifeboat.dev/accept-restored to this value.
     #[schemars(length(max = 64))]
     pub id: String,
-    /// The schedule whose retention is paused; absent if the hold is about the location's encryption.
+    /// The schedule whose retention is paused. Absent if the hold applies to the location's encryption.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub schedule: Option<String>,

@@ -93,7 +93,7 @@ impl From<KeyId> for String {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SigningKeyError {
     /// No key id.
-    #[error("not a key id: expected 16 hex digits")]
+    #[error("not a key ID: expected 16 hex digits")]
     NotAnId,
     /// No private key. The text is not shown.
     #[error("not an Ed25519 private key in PEM (PKCS#8, -----BEGIN PRIVATE KEY-----)")]
@@ -223,17 +223,17 @@ impl Extend<PublicKey> for KnownKeys {
     }
 }
 
-/// What the signature of a document is worth.
+/// The result of verifying a document's signature.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 #[serde(tag = "state", content = "keyId")]
 pub enum SignatureState {
-    /// It has none.
+    /// The document is not signed.
     Unsigned,
-    /// It names a key that is not known here, so nothing can be said of it.
+    /// The document names an unknown key, so its signature cannot be verified.
     Unknown(#[schemars(with = "String")] KeyId),
-    /// The holder of this known key wrote exactly this payload.
+    /// The signature is valid, and was created with this known key.
     Valid(#[schemars(with = "String")] KeyId),
-    /// It does not fit: the payload or the signature was altered, or the signature is no signature.
+    /// The signature is invalid: the payload or the signature was modified, or the signature is malformed.
     Invalid,
 }
 

@@ -6,53 +6,54 @@ use serde::{Deserialize, Serialize};
 use crate::identifier::NodeName;
 use crate::{Reason, Time};
 
-/// What an agent is asked to do.
+/// A task that the operator assigns to an agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 pub enum Task {
     /// Take a backup.
     Backup,
-    /// Fill a backup's status from its manifest in the bucket (attempt 0).
+    /// Fill in a backup's status from its `manifest.json` in the location (attempt 0).
     Import,
-    /// Read an archive back and verify its content again.
+    /// Read a backup and verify its content again.
     Verify,
     /// Write or remove `pin.json`.
     Pin,
-    /// Delete an archive.
+    /// Delete a backup from its location.
     Delete,
     /// Probe a location: check that it can be read and written.
     Probe,
-    /// List the manifests of a location.
+    /// List the backups in a location.
     Catalog,
     /// Contribute to the plan of a restore, or plan a recovery.
     Plan,
-    /// Write the order of a restore.
+    /// Write the restore request that starts a restore.
     Order,
     /// Open a backup and list everything in it.
     Rehearse,
-    /// Carry out the plan of a recovery.
+    /// Apply the plan of a recovery.
     Recover,
 }
 
-/// Written by the operator: who is to do what. `attempt` fences agents that come late.
+/// A task and the node that it is assigned to, written by the operator. `attempt` is used to reject reports on earlier
+/// assignments.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
 pub struct Assignment {
-    /// The master whose agent is to do the task.
+    /// The control-plane node whose agent must perform the task.
     pub node_name: NodeName,
-    /// Counts the assignments of this object, from 1.
+    /// Sequence number of this assignment for the object, starting at 1.
     #[schemars(range(min = 0))]
     pub attempt: i32,
-    /// The task that the agent is to do.
+    /// The task that the agent must perform.
     pub task: Task,
-    /// When it was assigned.
+    /// When the task was assigned.
     pub time: Time,
 }
 
 /// Why a task failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TaskError {
-    /// One of the closed list of reasons.
+    /// A machine-readable reason. The conditions reference lists all values.
     #[schemars(length(max = 64))]
     pub reason: String,
     /// What happened and what to do about it.
@@ -72,36 +73,37 @@ impl TaskError {
     }
 }
 
-/// Written by the agent: how far the assigned task is, and its result. `R` is the result of the kind's tasks.
+/// Progress and result of the assigned task, written by the agent. `R` is the result type of the kind's tasks.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-map-type" = "atomic", "x-kubernetes-validations" = [{
     "rule": "self.attempt >= oldSelf.attempt",
-    "message": "attempt never decreases",
+    "message": "attempt must not decrease",
 }]))]
 pub struct Execution<R> {
-    /// The master whose agent reports.
+    /// The control-plane node whose agent wrote this report.
     pub node_name: NodeName,
     /// The assignment's attempt.
     #[schemars(range(min = 0))]
     pub attempt: i32,
     /// The assignment's task.
     pub task: Task,
-    /// What the agent does at the moment.
+    /// What the agent is currently doing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub stage: Option<String>,
     /// Bytes read from etcd so far.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bytes_done: Option<i64>,
-    /// Bytes expected.
+    /// Total number of bytes expected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bytes_total: Option<i64>,
-    /// When the agent began.
+    /// When the agent started the task.
     pub start_time: Time,
-    /// When the agent last reported. Judged by how long this stays unchanged, never against another clock.
+    /// When the agent last reported. The operator checks how long this value stays unchanged, and does not compare it
+    /// with its own clock.
     pub heartbeat_time: Time,
-    /// Present once the task is over.
+    /// The result. Set once the task has finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub result: Option<R>,
 }
@@ -123,4 +125,4 @@ self.execution.nodeName == self.assignment.nodeName && self.execution.attempt ==
 self.execution.task == self.assignment.task)";
 /// Words of [`EXECUTION_IS_ASSIGNED`].
 pub(crate) const EXECUTION_IS_ASSIGNED_MESSAGE: &str =
-    "execution may only be written by the node, attempt and task of the current assignment";
+    "execution must match the node, attempt and task of the current assignment";

@@ -70,9 +70,9 @@ fn a_location_is_exactly_one_kind_of_store() {
 fn paths_that_leave_the_prefix_are_refused() {
     for prefix in ["/a", "a/", "a//b", "a/../b", "."] {
         let object = location(json!({"s3": {"bucket": "etcd", "prefix": prefix}}));
-        refused("EtcdBackupLocation", &object, None, "write the prefix without");
+        refused("EtcdBackupLocation", &object, None, "must not start or end with a slash");
         let object = location(json!({"azure": {"container": "etcd", "prefix": prefix}}));
-        refused("EtcdBackupLocation", &object, None, "write the prefix without");
+        refused("EtcdBackupLocation", &object, None, "must not start or end with a slash");
     }
     let object = location(json!({"directory": {"mount": "nfs", "subPath": "../up"}}));
     refused("EtcdBackupLocation", &object, None, "relative to the mount");
@@ -83,9 +83,9 @@ fn paths_that_leave_the_prefix_are_refused() {
 fn a_blank_that_nobody_sees_is_no_part_of_a_path() {
     for path in ["demo ", " demo", "demo\t"] {
         let object = location(json!({"s3": {"bucket": "etcd", "prefix": path}}));
-        refused("EtcdBackupLocation", &object, None, "without a blank at either end");
+        refused("EtcdBackupLocation", &object, None, "must not start or end with whitespace");
         let object = location(json!({"directory": {"mount": "nfs", "subPath": path}}));
-        refused("EtcdBackupLocation", &object, None, "without a blank at either end");
+        refused("EtcdBackupLocation", &object, None, "must not start or end with whitespace");
     }
     accepted("EtcdBackupLocation", &location(json!({"s3": {"bucket": "etcd", "prefix": "our demo"}})), None);
 }
@@ -102,7 +102,7 @@ fn a_size_is_not_in_thousandths_of_a_byte() {
         refused("EtcdBackup", &object(json!("10m")), None, "write 10M or 10Mi");
         refused("EtcdBackupSchedule", &schedule(json!("10m")), None, "write 10M or 10Mi");
         for size in ["10 M", "10MB", "10mb", "10gi", "8GiB", "10K", "", "ten", "-1"] {
-            refused("EtcdBackup", &object(json!(size)), None, "write a size as a quantity");
+            refused("EtcdBackup", &object(json!(size)), None, "a size must be a Kubernetes quantity");
         }
         for size in [json!("10M"), json!("10Mi"), json!("1.5Gi"), json!("1G"), json!(10_000_000), json!("0")] {
             accepted("EtcdBackup", &object(size), None);
@@ -122,7 +122,7 @@ fn an_endpoint_is_a_url_of_http() {
 fn a_kms_key_needs_kms() {
     let object =
         location(json!({"s3": {"bucket": "etcd", "serverSideEncryption": {"type": "AES256", "kmsKeyId": "k"}}}));
-    refused("EtcdBackupLocation", &object, None, "kmsKeyId needs type: KMS");
+    refused("EtcdBackupLocation", &object, None, "kmsKeyId requires type: KMS");
 }
 
 #[test]
@@ -136,7 +136,7 @@ fn sizes_are_quantities() {
     }
     for spool in [json!("8 GB"), json!("-1"), json!(-5)] {
         let object = backup(json!({"locationRef": {"name": "l"}, "limits": {"spool": spool}}), json!({}));
-        refused("EtcdBackup", &object, None, "write a size as a quantity");
+        refused("EtcdBackup", &object, None, "a size must be a Kubernetes quantity");
     }
 }
 
@@ -144,7 +144,7 @@ fn sizes_are_quantities() {
 fn a_backup_is_a_record_and_a_template_is_not() {
     let old = backup(json!({"locationRef": {"name": "a"}}), json!({}));
     let new = backup(json!({"locationRef": {"name": "b"}}), json!({}));
-    refused("EtcdBackup", &new, Some(&old), "an EtcdBackup is a record of one run; create a new one");
+    refused("EtcdBackup", &new, Some(&old), "the spec of an EtcdBackup is immutable; create a new EtcdBackup");
     let schedule = |name: &str| {
         json!({"metadata": {"name": "s"}, "spec": {"schedule": "@daily",
         "template": {"spec": {"locationRef": {"name": name}}}}})
@@ -181,7 +181,7 @@ fn only_the_assigned_attempt_may_write_an_execution() {
         }
         backup(spec.clone(), status)
     };
-    let words = "execution may only be written by the node";
+    let words = "execution must match the node";
     let old = status(assignment("m1", 2), None);
     accepted("EtcdBackup", &status(assignment("m1", 2), Some(execution("m1", 2, "Backup"))), Some(&old));
     refused("EtcdBackup", &status(assignment("m1", 2), Some(execution("m1", 1, "Backup"))), Some(&old), words);
@@ -239,8 +239,8 @@ fn a_restore_changes_only_in_approval_attempt_and_cancel() {
     accepted("EtcdRestore", &with("ab12-cd34", 2, true, "b"), Some(&old));
     accepted("EtcdRestore", &with("", 3, false, "b"), Some(&old));
     refused("EtcdRestore", &with("", 2, true, "other"), Some(&old), "cluster is immutable");
-    refused("EtcdRestore", &with("", 1, true, "b"), Some(&old), "attempt never decreases");
-    refused("EtcdRestore", &with("", 2, false, "b"), Some(&old), "cancel cannot be taken back");
+    refused("EtcdRestore", &with("", 1, true, "b"), Some(&old), "attempt must not decrease");
+    refused("EtcdRestore", &with("", 2, false, "b"), Some(&old), "cancel cannot be unset");
     refused(
         "EtcdRestore",
         &restore(json!({"member": {"nodeName": "m"}, "attempt": 3})),
