@@ -1,7 +1,10 @@
-# Backups to Azure Blob Storage, four times a day. Change account, container and key, then: kubectl apply -f azure.yaml
+# Backs up to Azure Blob Storage every six hours. Change the account, the container and the key, and then run:
 #
-# The container must exist. Where masters have a managed identity, or agents a workload identity, leave the Secret and credentialsSecretRef
-# out. In place of the key the Secret may have AZURE_STORAGE_SAS_TOKEN, or AZURE_TENANT_ID, AZURE_CLIENT_ID and AZURE_CLIENT_SECRET.
+#   kubectl apply -f azure.yaml
+#
+# The container must already exist. If the control-plane nodes have a managed identity, or the agents have a workload
+# identity, remove the Secret and credentialsSecretRef. Instead of the account key, the Secret can contain
+# AZURE_STORAGE_SAS_TOKEN, or AZURE_TENANT_ID, AZURE_CLIENT_ID and AZURE_CLIENT_SECRET.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -19,7 +22,7 @@ spec:
   azure:
     account: examplebackups
     container: etcd-backups
-    prefix: production # clusters may share it
+    prefix: production # several clusters can share a prefix
     credentialsSecretRef:
       name: azure
 ---
@@ -30,7 +33,7 @@ metadata:
   namespace: lifeboat
 spec:
   schedule: "0 */6 * * *"
-  runOnCreate: true # the first one at once
+  runOnCreate: true # take the first backup immediately
   template:
     spec:
       locationRef:

@@ -1,8 +1,12 @@
-# Archives that nobody reads without a key which is not in this cluster: an archive holds every Secret. Change keys and bucket, then:
-# kubectl apply -f encryption.yaml
+# Encrypts backups, and keeps the private key outside the cluster. A backup contains every Secret of the cluster. Change
+# the bucket, the credentials and the public keys, and then run:
 #
-# `age-keygen -o lifeboat-1.txt` makes a key and prints its public half. Make two, on a machine outside of the cluster, and keep the files
-# in two places: whoever loses both loses every archive.
+#   kubectl apply -f encryption.yaml
+#
+# `age-keygen -o lifeboat-1.txt` creates a private key and prints its public key. Create two keys on a machine outside
+# the cluster, and store the files in two different places.
+#
+# WARNING: If you lose both private keys, you cannot restore any of these backups.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -25,7 +29,8 @@ spec:
     credentialsSecretRef:
       name: vault
   encryption:
-    # Put your public keys here; any one of them opens an archive. Until then no backup is made.
+    # Put your public keys here. Any one of the matching private keys can decrypt a backup. No backup is taken until you
+    # replace the placeholder.
     recipients:
       - <public key>
 ---

@@ -1,7 +1,9 @@
-# Backups to Google Cloud Storage, four times a day. Change bucket and key, then: kubectl apply -f google.yaml
+# Backs up to Google Cloud Storage every six hours. Change the bucket and the key, and then run:
 #
-# The bucket must exist, and the service account have the role Storage Object User on it. Where the masters' machines have a service account,
-# leave the Secret and credentialsSecretRef out.
+#   kubectl apply -f google.yaml
+#
+# The bucket must already exist, and the service account must have the Storage Object User role on it. If the VMs of the
+# control-plane nodes have a service account, remove the Secret and credentialsSecretRef.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -19,7 +21,7 @@ metadata:
 spec:
   gcs:
     bucket: example-etcd-backups
-    prefix: production # clusters may share it
+    prefix: production # several clusters can share a prefix
     credentialsSecretRef:
       name: google
 ---
@@ -30,7 +32,7 @@ metadata:
   namespace: lifeboat
 spec:
   schedule: "0 */6 * * *"
-  runOnCreate: true # the first one at once
+  runOnCreate: true # take the first backup immediately
   template:
     spec:
       locationRef:

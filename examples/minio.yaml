@@ -1,10 +1,16 @@
-# Backups to MinIO or another store that speaks S3, with a certificate of its own CA. Change endpoint, bucket, keys and certificate,
-# then: kubectl apply -f minio.yaml
+# Backs up every hour to MinIO, or to another S3-compatible store with its own CA. Change the endpoint, the bucket, the
+# keys and the certificate, and then run:
 #
-# The bucket must exist. An endpoint with http:// works too, but then every Secret of the cluster travels readable: encrypt (encryption.yaml).
-# MinIO 2023-08-23 takes backups, but masters cannot agree on a restore through it; 2025-01-20 does both (docs/reference/stores.md).
+#   kubectl apply -f minio.yaml
 #
-# A store in the cluster that it backs up is gone together with it: keep it elsewhere, or copy its bucket elsewhere.
+# The bucket must already exist. An http:// endpoint also works, but then every Secret of the cluster is sent in plain
+# text, unless you encrypt the backups (see encryption.yaml).
+#
+# MinIO 2023-08-23 can store backups, but cannot be used to coordinate a restore. MinIO 2025-01-20 supports both
+# (docs/reference/stores.md).
+#
+# WARNING: If the store runs in the cluster that you back up, you lose the backups together with the cluster. Run the
+# store elsewhere, or copy its bucket to another place.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -14,7 +20,7 @@ stringData:
   AWS_ACCESS_KEY_ID: <access key>
   AWS_SECRET_ACCESS_KEY: <secret key>
 ---
-# Leave it and caBundleRef out where a public CA signed the certificate.
+# If a public CA signed the store's certificate, remove this ConfigMap and caBundleRef.
 apiVersion: v1
 kind: ConfigMap
 metadata:

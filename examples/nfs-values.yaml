@@ -1,4 +1,4 @@
-# Values of the chart for nfs.yaml: the export, mounted by the agent of every master.
+# Chart values for nfs.yaml. They mount the NFS export in the agent on every control-plane node.
 #
 #   helm upgrade lifeboat … --namespace lifeboat --reset-then-reuse-values --values nfs-values.yaml
 agent:

@@ -1,6 +1,9 @@
-# Backups to an NFS export. The chart mounts it: see nfs-values.yaml. Then: kubectl apply -f nfs.yaml
+# Backs up to an NFS export every night. First mount the export with the chart values in nfs-values.yaml, and then run:
 #
-# Restores run on the masters themselves. For them mount the export on each master, and give its hostPath in place of nfs.
+#   kubectl apply -f nfs.yaml
+#
+# Restores run directly on the control-plane nodes. To be able to restore, mount the export on each node, and use
+# `hostPath` instead of `nfs` in the chart values.
 apiVersion: etcd.lifeboat.dev/v1alpha1
 kind: EtcdBackupLocation
 metadata:
@@ -8,7 +11,7 @@ metadata:
   namespace: lifeboat
 spec:
   directory:
-    mount: archives # its name in agent.directories
+    mount: archives # the name of an entry in agent.directories
     subPath: production
 ---
 apiVersion: etcd.lifeboat.dev/v1alpha1

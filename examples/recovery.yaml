@@ -1,10 +1,10 @@
-# The deleted namespace `shop` back out of a backup. Needs the chart's values agent.restore.enabled and
-# recovery.serviceAccounts: [shop-recovery]. Nothing comes back before you approve:
+# Recovers the deleted namespace `shop` from a backup. Requires the chart values agent.restore.enabled and
+# recovery.serviceAccounts: [shop-recovery]. Nothing is recovered until you approve the plan:
 #
-#   kubectl -n lifeboat describe etcdrec shop      # the plan, and the code for spec.approval
+#   kubectl -n lifeboat describe etcdrec shop      # shows the plan, and the code for spec.approval
 #
-# Remove all of this afterwards: the account can read and write in every namespace. Where the namespace is still there,
-# a RoleBinding to `admin` in it is enough.
+# Delete these objects afterwards, because the ServiceAccount can read and write in every namespace. If the namespace
+# still exists, a RoleBinding to `admin` in that namespace is enough.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -15,14 +15,14 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: shop-recovery
-# Add the kinds that your namespace held: the plan names the rights that it misses.
+# Add the kinds of objects that your namespace contained. The plan lists any missing permissions.
 rules:
   - apiGroups: [""]
     resources: [namespaces, serviceaccounts, configmaps, secrets, services, persistentvolumeclaims]
     verbs: [list, create, patch]
   - apiGroups: [""]
     resources: [persistentvolumes]
-    verbs: [list] # and patch, for spec.bindVolumes
+    verbs: [list] # add patch if you set spec.bindVolumes
   - apiGroups: [apps]
     resources: [deployments]
     verbs: [list, create, patch]
@@ -42,7 +42,7 @@ metadata:
   namespace: lifeboat
 spec:
   backupRef:
-    name: every-six-hours-20261124060000 # change: one of `kubectl lifeboat list`
+    name: every-six-hours-20261124060000 # replace with a name from `kubectl lifeboat backup list`
   serviceAccountName: shop-recovery
   targetNamespace: shop
   # objects: [secret/payment, deploy/web]

@@ -1,6 +1,9 @@
-# Backups to AWS S3, four times a day. Change bucket, region and keys, then: kubectl apply -f s3.yaml
+# Backs up to AWS S3 every six hours. Change the bucket, the region and the keys, and then run:
 #
-# The bucket must exist. Where masters have an instance role or web identity, leave the Secret and credentialsSecretRef out.
+#   kubectl apply -f s3.yaml
+#
+# The bucket must already exist. If you use an instance role or a web identity, remove the Secret and
+# credentialsSecretRef.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -18,7 +21,7 @@ metadata:
 spec:
   s3:
     bucket: etcd-backups
-    prefix: production # clusters may share it
+    prefix: production # several clusters can share a prefix
     region: eu-central-1
     credentialsSecretRef:
       name: offsite
@@ -31,8 +34,8 @@ metadata:
 spec:
   schedule: "0 */6 * * *"
   timeZone: Europe/Berlin
-  runOnCreate: true # the first one at once
-  # What is not listed here is deleted. These are the defaults.
+  runOnCreate: true # take the first backup immediately
+  # Backups that none of these rules keeps are deleted. These are the default values.
   retention:
     keepLast: 7
     keepDaily: 7

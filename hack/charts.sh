@@ -248,12 +248,12 @@ refuses lifeboat "additional properties 'agents' not allowed" --set agents.x=1
 refuses lifeboat "missing property 'hostPath'" --set 'agent.directories[0].name=a'
 refuses lifeboat "does not match pattern" --set agent.host.etcdData=mnt/etcd
 refuses lifeboat "does not match pattern" --set agent.hostTools.directory=opt
-refuses lifeboat "needs agent.hostTools.install" --set agent.restore.enabled=true,agent.hostTools.install=false
-refuses lifeboat "needs agent.host.etcdData" --set agent.restore.enabled=true,agent.host.etcdData=
+refuses lifeboat "requires agent.hostTools.install" --set agent.restore.enabled=true,agent.hostTools.install=false
+refuses lifeboat "requires agent.host.etcdData" --set agent.restore.enabled=true,agent.host.etcdData=
 refuses lifeboat "must be one of" --set 'agent.capabilities[0]=SYS_ADMIN'
-refuses lifeboat "is in none of the directories that the agent sees" --set agent.discovery.etcdCert=/opt/etcd/client.crt
+refuses lifeboat "is not in any directory that the agent mounts" --set agent.discovery.etcdCert=/opt/etcd/client.crt
 refuses lifeboat "agent.serviceAccount.name must differ" --set operator.serviceAccount.name=one,agent.serviceAccount.name=one
-refuses lifeboat "name the account that is there" --set agent.serviceAccount.create=false
+refuses lifeboat "to the name of an existing ServiceAccount" --set agent.serviceAccount.create=false
 refuses lifeboat "incompatible with Kubernetes v1.31.9" --kube-version 1.31.9
 refuses lifeboat-backups "additional properties 'keepLats' not allowed" --values charts/lifeboat-backups/ci/s3.yaml --set schedules.nightly.retention.keepLats=1
 refuses lifeboat-backups "additional properties 'buckets' not allowed" --set locations.l.s3.buckets=x

@@ -49,7 +49,7 @@ seen=0
 for file in examples/*.yaml examples/gitops/*.yaml; do
   [[ $file != *-values.yaml ]] || continue
   apply --dry-run=server --filename "$file"
-  ! grep -q 'no such\|nothing will come' "$work/said" || die "$file: $(cat "$work/said")"
+  ! grep -q 'no such\|will be ignored' "$work/said" || die "$file: $(cat "$work/said")"
   seen=$((seen + 1))
 done
 "$tools/helm" template lifeboat charts/lifeboat --namespace lifeboat --values examples/nfs-values.yaml > "$work/rendered.yaml"

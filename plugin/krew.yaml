@@ -8,11 +8,12 @@ spec:
   homepage: "@ADDRESS@"
   shortDescription: Back up and restore the cluster's etcd
   description: |
-    Is etcd backed up, and if not, what is to be done? Backs up now and shows how far it is, lists and pins backups, shows the plan of a
-    restore, approves it and follows it to its end, and looks at operator, agents, certificates, clocks, room and stores.
-    The cluster needs Lifeboat.
+    Manages the backups of a self-hosted cluster's etcd. Shows the backup status,
+    creates, lists and pins backups, and plans, approves and follows restores.
+    Also diagnoses problems with the operator, agents, certificates, clocks, disk
+    space and backup locations. Lifeboat must be installed in the cluster.
   caveats: |
-    For completion of `kubectl lifeboat`, link the program under the name that kubectl looks for:
+    To enable shell completion for `kubectl lifeboat`, create this symbolic link:
       ln -s "$(command -v kubectl-lifeboat)" /usr/local/bin/kubectl_complete-lifeboat
   platforms:
     - selector: {matchLabels: {os: linux, arch: amd64}}

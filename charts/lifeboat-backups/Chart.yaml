@@ -1,8 +1,8 @@
 apiVersion: v2
 name: lifeboat-backups
-description: Where the etcd of this cluster is backed up to, and when - locations and schedules of Lifeboat from values.
+description: Creates Lifeboat's backup locations and schedules from Helm values. They define where and when this cluster's etcd is backed up.
 type: application
-# That of the chart lifeboat whose CRDs values.schema.json was made from; `make gen` writes it.
+# The version of the lifeboat chart whose CRDs values.schema.json was generated from. `make gen` writes it.
 version: 0.3.0
 kubeVersion: ">=1.32.0-0"
 keywords: [etcd, backup, disaster-recovery]

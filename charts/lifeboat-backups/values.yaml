@@ -1,13 +1,15 @@
-# Install it into the namespace of Lifeboat, after the chart lifeboat, whose CRDs it needs: objects in other namespaces are
-# ignored. A chart of its own, because Helm cannot create objects of a kind that the same release brings.
+# Install the lifeboat chart first, because this chart needs its CRDs. Then install this chart in the same namespace:
+# Lifeboat ignores objects in other namespaces. This is a separate chart because Helm cannot create objects whose CRDs
+# are part of the same release.
 #
-# Each entry is the `spec` of an object of that name, as `kubectl explain etcdbackuplocation.spec` and
-# `kubectl explain etcdbackupschedule.spec` tell it; values.schema.json is made from the same CRDs and refuses what they
-# do not know. `null` removes an entry of an earlier values file.
+# Each entry is the `spec` of an object with that name. To see the fields, run `kubectl explain etcdbackuplocation.spec`
+# or `kubectl explain etcdbackupschedule.spec`. The chart rejects unknown fields. To remove an entry of an earlier
+# values file, set it to `null`.
 #
-# Credentials do not belong here, where Helm would keep them in its release: make the Secret in another way and name it.
+# Do not put credentials here, because Helm stores values in the release. Create the Secret separately, and refer to it
+# by name.
 
-# Where backups go.
+# Where backups are stored. Each entry is the spec of an EtcdBackupLocation.
 locations: {}
 #  offsite:
 #    s3:
@@ -19,22 +21,23 @@ locations: {}
 #    azure:
 #      account: backups
 #      container: etcd-backups
-#      credentialsSecretRef: {name: azure}   # AZURE_STORAGE_KEY, …; without it the identity of agent or master
+#      credentialsSecretRef: {name: azure}   # AZURE_STORAGE_KEY, …; omit to use the agent's or node's identity
 #  google:
 #    gcs:
 #      bucket: etcd-backups
-#      credentialsSecretRef: {name: google}  # the JSON of a service account
+#      credentialsSecretRef: {name: google}  # the JSON key of a service account
 
-# When, and how many are kept. Names of at most 40 characters.
+# When backups are taken, and how many are kept. Each entry is the spec of an EtcdBackupSchedule. Names can have at most
+# 40 characters.
 schedules: {}
 #  every-six-hours:
 #    schedule: "0 */6 * * *"
 #    timeZone: Europe/Berlin
-#    rehearsal: {schedule: "30 3 * * 0"}     # needs agent.restore.enabled of the chart lifeboat
+#    rehearsal: {schedule: "30 3 * * 0"}     # requires agent.restore.enabled in the lifeboat chart
 #    template:
 #      spec:
 #        locationRef: {name: offsite}
 
-# On every object, such as the sync wave of a GitOps tool.
+# Labels and annotations to add to every object, such as the sync wave of a GitOps tool.
 labels: {}
 annotations: {}

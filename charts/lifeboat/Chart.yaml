@@ -1,11 +1,12 @@
 apiVersion: v2
 name: lifeboat
-description: Backs up the etcd of self-hosted Kubernetes control planes, and restores it - CRDs, operator, agents and admission policies.
+description: Backup and restore for the etcd of self-hosted Kubernetes clusters. Installs the CRDs, the operator, the agents and admission policies.
 type: application
-# Version and addresses are those of Cargo.toml; `make gen` writes them.
+# `make gen` copies the version and the URLs from Cargo.toml.
 version: 0.3.0
 appVersion: "0.3.0"
-# Selectable fields of custom resources and the node's name in a pod's token, on which the agents' policy rests.
+# Lifeboat needs selectable fields of custom resources, and the node name in a pod's token, which the agents' admission
+# policy checks.
 kubeVersion: ">=1.32.0-0"
 keywords: [etcd, backup, restore, control-plane, disaster-recovery]
 home: https://git.example.org/lifeboat/lifeboat

@@ -1,111 +1,121 @@
-# Names. By default they are made from the release's name: a release `lifeboat` gives `lifeboat-operator`, `lifeboat-agent`.
+# Replaces the chart name in the names of objects. By default, names are derived from the release name: a release named
+# `lifeboat` creates `lifeboat-operator` and `lifeboat-agent`.
 nameOverride: ""
-# The whole prefix of names.
+# Replaces the whole prefix of object names.
 fullnameOverride: ""
 
-# On every object and pod but the CRDs.
+# Labels to add to all objects and pods, except the CRDs.
 commonLabels: {}
-# As commonLabels.
+# Annotations to add to all objects and pods, except the CRDs.
 commonAnnotations: {}
 
 image:
-  # Registry and path that hold `lifeboat-operator` and `lifeboat-agent`.
+  # Registry and path of the `lifeboat-operator` and `lifeboat-agent` images.
   registry: registry.example.org/lifeboat
-  # Empty: the chart's appVersion.
+  # Image tag. If empty, the chart's appVersion is used.
   tag: ""
   pullPolicy: IfNotPresent
   # Secrets with the registry's credentials, such as [{name: registry-credentials}].
   pullSecrets: []
 
-# What operator and agents log.
+# Logging of the operator and the agents.
 log:
   # `json` or `text`.
   format: json
-  # A level, or a filter such as `info,lifeboat=debug`.
+  # A log level, or a filter such as `info,lifeboat=debug`.
   level: info
 
-# Decides what is due and where, writes every condition. Talks to the Kubernetes API only and may read no Secret.
+# The operator decides which work is due, assigns it to the agents, and reports the status. It connects only to the
+# Kubernetes API, and cannot read Secrets.
 operator:
-  # One leads, the others wait with warm caches.
+  # One replica is the leader. The others are on standby.
   replicas: 2
   image:
     name: lifeboat-operator
-    # `sha256:…` pins the image and wins over the tag.
+    # Pins the image to a digest (`sha256:…`). Takes precedence over the tag.
     digest: ""
-  # Address of /metrics, /healthz and /readyz; "::" on clusters of IPv6 only.
+  # Address on which /metrics, /healthz and /readyz are served. Use "::" on IPv6-only clusters.
   listen:
     address: 0.0.0.0
     port: 8080
   resources:
     requests: {cpu: 10m, memory: 48Mi}
-    # None on CPU: a throttled leader loses its lease.
+    # There is no CPU limit, because a throttled leader loses its lease.
     limits: {memory: 256Mi}
-  # So that backups go on while a cluster is short of room.
+  # Keeps backups running when the cluster is short of resources.
   priorityClassName: system-cluster-critical
   nodeSelector: {}
-  # Masters may be all that is left of a sick cluster.
+  # Lets the operator run on control-plane nodes, which may be the only nodes left in a failing cluster.
   tolerations:
     - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
-  # Empty: replicas prefer different nodes.
+  # If empty, the replicas prefer to run on different nodes.
   affinity: {}
-  # As in a pod, such as [{topologyKey: topology.kubernetes.io/zone, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway}]. A labelSelector
-  # that is left out is that of the operator's pods.
+  # Same format as in a pod spec, such as [{topologyKey: topology.kubernetes.io/zone, maxSkew: 1, whenUnsatisfiable:
+  # ScheduleAnyway}]. If you omit labelSelector, it selects the operator's pods.
   topologySpreadConstraints: []
   podLabels: {}
   podAnnotations: {}
   serviceAccount:
-    # With `false` the account that `name` says is there already. It gets its rights from this chart all the same.
+    # Set to `false` to use the existing ServiceAccount that `name` specifies. The chart still grants it the required
+    # permissions.
     create: true
-    # Empty: made from the release's name.
+    # If empty, the name is derived from the release name.
     name: ""
     annotations: {}
-  # Further environment, as `env` of a container.
+  # Additional environment variables, in the format of a container's `env`.
   extraEnv: []
-  # Further volumes of the pod, and where the container sees them.
+  # Additional volumes for the pod. Mount them with extraVolumeMounts.
   extraVolumes: []
   extraVolumeMounts: []
 
-# One on each master: reads its etcd and writes archives to the object store.
+# An agent runs on each control-plane node. It takes snapshots of the local etcd member, and writes them to the backup
+# location.
 agent:
   image:
     name: lifeboat-agent
-    # `sha256:…` pins the image and wins over the tag.
+    # Pins the image to a digest (`sha256:…`). Takes precedence over the tag.
     digest: ""
 
-  # Address of /metrics, /healthz and /readyz in the network of the *host*: choose a free port. 127.0.0.1 hides it from
-  # other machines, and from Prometheus.
+  # Address on which /metrics, /healthz and /readyz are served. Agents use the host network, so choose a port that is
+  # free on the nodes. With 127.0.0.1, other machines cannot connect, and neither can Prometheus.
   listen:
     address: 0.0.0.0
     port: 8081
 
-  # What the agent sees of its master, read-only, at the same path below /host. Empty paths are not mounted.
-  # A path that does not exist on a master keeps the agent from starting there, instead of being created.
+  # Host paths that the agent mounts read-only, at the same path under /host. Empty values are not mounted. If a path
+  # does not exist on a node, it is not created, and the agent does not start on that node.
   host:
-    # Static pod manifests, etcd's certificates.
+    # Directory with the static pod manifests and etcd's certificates.
     kubernetes: /etc/kubernetes
-    # etcd's data: its free space, what became of the last restore (restore-result), and the database, which backups read here
-    # while etcd holds it still: that spares etcd the work of sending it. Without this directory etcd sends it.
+    # etcd's data directory. The agent uses it to check the free disk space, to read the result of the last restore
+    # (restore-result), and to read snapshots directly from the database file, which reduces the load on etcd. If empty,
+    # etcd sends the snapshots to the agent.
     etcdData: /var/lib/etcd
-    # Tells where the static pods are. One file, because the rest of /var/lib/kubelet holds the Secrets of all pods.
-    # Empty where there is none (Kublr): /etc/kubernetes/manifests is assumed.
+    # The kubelet's configuration file, which specifies the directory of the static pod manifests. Only this file is
+    # mounted, because the rest of /var/lib/kubelet contains the Secrets of all pods. Set to "" if there is no such
+    # file, as on Kublr. The agent then assumes /etc/kubernetes/manifests.
     kubeletConfig: /var/lib/kubelet/config.yaml
-    # Further directories. Kublr: [/etc/kublr, /opt/kublr]. Also those of the overrides below, where not covered yet.
+    # Additional directories to mount. On Kublr, set [/etc/kublr, /opt/kublr]. Also add the directories of the paths in
+    # agent.discovery, if they are not mounted yet.
     directories: []
 
-  # The agent's own state on the host: identity, highest revision seen, spool of parts that the store has not taken yet
-  # (at most `limits.spool` of a backup). Written; created where absent.
+  # Host directory for the agent's state: the node's ID, the highest etcd revision that the agent has seen, and the
+  # buffer for data that has not been uploaded yet (at most `limits.spool` of a backup). It is mounted read-write, and
+  # created if it does not exist.
   stateDir: /var/lib/lifeboat
 
-  # Directories that an EtcdBackupLocation can name in `directory.mount`: the same content on every master. Each entry is
-  # {name, hostPath} or {name, nfs: {server, path}}; a hostPath must exist. Archives leave a fifth of a hostPath's file system
-  # free, because etcd may live on it; extraEnv LIFEBOAT_DIRECTORY_RESERVE_PERCENT changes that. Restores run on the masters
-  # themselves: for them, mount an NFS export on each and name it by hostPath.
+  # Directories that an EtcdBackupLocation can refer to in `directory.mount`. Each must have the same content on all
+  # control-plane nodes. An entry is {name, hostPath} or {name, nfs: {server, path}}. A hostPath must already exist.
+  # Backups leave 20% of a hostPath's file system free, because etcd may use the same file system. To change this, set
+  # LIFEBOAT_DIRECTORY_RESERVE_PERCENT in extraEnv.
+  # Restores run directly on the nodes. To restore from an NFS export, mount it on each node and specify it as a
+  # hostPath.
   directories: []
   # - name: archives
   #   nfs: {server: nas.example.org, path: /export/etcd}
 
-  # Overrides of what is discovered from the manifests of each master; paths of the host. Empty: discovered.
-  # What was found, and what is missing, stands in `kubectl get etcdm -o yaml`.
+  # Overrides for the settings that the agent detects from each node's static pod manifests. Paths are host paths. Empty
+  # values are detected. To see what was detected and what is missing, run `kubectl get etcdm -o yaml`.
   discovery:
     manifestDir: ""
     dataDir: ""
@@ -113,122 +123,138 @@ agent:
     etcdCA: ""
     etcdCert: ""
     etcdKey: ""
-    # Kublr's own service, its kubelet's and that of containers, where they are not called kublr,kublr-kubelet,docker.
+    # Names of the services of Kublr, its kubelet and the container runtime, if they are not kublr,kublr-kubelet,docker.
     kublrServices: ""
-  # Puts `lifeboat` (bin/lifeboat) and etcd's own tools (tools/<3.5|3.6|3.7>/) on each master before the agent starts, so that they
-  # are there when etcd and the cluster are not. A container of its own does it, the only one that may write there; it is
-  # refused where others than root may write, because root runs what lies there. An agent whose container could not do it (no room,
-  # /opt that cannot be written) does not start, and an upgrade stops at that master: name another directory, or install: false.
-  # What was put there stays after an uninstall.
+  # Installs the `lifeboat` binary (bin/lifeboat) and etcd's tools (tools/<3.5|3.6|3.7>/) on each control-plane node, so
+  # that they are available when etcd and the cluster are down. An init container installs them, and is the only
+  # container that can write to the directory. It refuses a directory that users other than root can write to, because
+  # root runs these binaries.
+  # If the installation fails, for example because the disk is full or /opt is read-only, the agent does not start, and
+  # an upgrade stops at that node. In that case, choose another directory or set `install: false`.
+  # Uninstalling the chart does not remove the files.
   hostTools:
     install: true
     directory: /opt/lifeboat
-  # Whether encrypted archives also hold the masters' keys and settings, for `lifeboat rebuild`
-  # (docs/reference/control-plane-files.md): true, false or auto. auto is on, except after an upgrade from the first release.
+  # Whether encrypted backups also include the control plane's keys and configuration files, which `lifeboat rebuild`
+  # needs (docs/reference/control-plane-files.md): true, false or auto. auto includes them, unless the installation was
+  # upgraded from the first release.
   controlPlaneFiles: auto
-  # Lets agents carry out EtcdRestores (docs/how-to/restore-by-object.md). Their pods are privileged then and see the host's
-  # processes: the executor of a restore is started as a unit of the host's systemd, lifeboat-restore.service (lifeboat-member.service
-  # for one member), because it outlives the
-  # pod, the kubelet and the API server. Another unit, lifeboat-guard.service, keeps a master that was off during a restore from
-  # running its old data; it goes by itself once this is switched off, or an hour after an uninstall, but never while it holds something.
-  # etcd's data can then be written.
-  # Needs hostTools.install. Without it backups work all the same, and `lifeboat restore` on the masters does what an EtcdRestore would.
+  # Lets the agents perform EtcdRestores (docs/how-to/restore-by-object.md). Requires hostTools.install.
+  # If enabled, the agents' pods are privileged, use the host PID namespace, and can write to etcd's data directory. A
+  # restore must keep running while the pod, the kubelet and the API server are down, so the agent starts it as a
+  # systemd unit on the host: lifeboat-restore.service, or lifeboat-member.service for a member repair.
+  # Another unit, lifeboat-guard.service, prevents a node that was down during a restore from starting etcd with its old
+  # data. It is removed automatically when you disable this setting, or one hour after you uninstall the chart, but
+  # never while it is keeping etcd stopped.
+  # If disabled, backups still work, and you can restore by running `lifeboat restore` on the control-plane nodes.
   restore:
     enabled: false
-  # Directory on the host with etcd's own tools, one subdirectory a minor version, in place of those installed above. Empty:
-  # those installed above.
+  # Host directory with your own copies of etcd's tools, in one subdirectory for each minor version. If empty, the tools
+  # that agent.hostTools installs are used.
   toolsDir: ""
 
-  # What a master is. Any label value counts.
+  # Selects the control-plane nodes. The default matches any value of the label.
   nodeSelectorTerms:
     - matchExpressions: [{key: node-role.kubernetes.io/control-plane, operator: Exists}]
-  # Every effect of the masters' taint.
+  # The default tolerates the control-plane taint with any effect.
   tolerations:
     - {key: node-role.kubernetes.io/control-plane, operator: Exists}
-  # Never evicted, and placed on a full master. Empty: no class.
+  # Ensures that the agent is not evicted, and is scheduled even on a node that is full. If empty, no priority class is
+  # set.
   priorityClassName: system-node-critical
   resources:
     requests: {cpu: 20m, memory: 64Mi}
-    # None on CPU: the longer a snapshot takes, the longer etcd holds its pages.
+    # There is no CPU limit, because etcd cannot reuse free database pages while a snapshot is in progress.
     limits: {memory: 512Mi}
-  # ClusterFirstWithHostNet finds a store that is a Service of this cluster; Default uses the master's own resolver and
-  # goes on when the cluster's DNS is down.
+  # ClusterFirstWithHostNet can resolve a store that is a Service in this cluster. Default uses the node's own resolver,
+  # and keeps working when the cluster's DNS is down.
   dnsPolicy: ClusterFirstWithHostNet
-  # Root without any capability reads root's files, which is all that kubeadm makes. Where etcd's certificates or a
-  # directory of archives belong to another user: DAC_READ_SEARCH to read, DAC_OVERRIDE to write.
+  # Linux capabilities to add. Without any, the agent can read files that are owned by root, which is enough for
+  # kubeadm. If etcd's certificates or a backup directory are owned by another user, add DAC_READ_SEARCH to read them,
+  # or DAC_OVERRIDE to write.
   capabilities: []
-  # Where SELinux keeps containers from the host's files: {type: spc_t}.
+  # If SELinux prevents containers from accessing host files, set {type: spc_t}.
   seLinuxOptions: {}
   podLabels: {}
   podAnnotations: {}
   serviceAccount:
-    # As operator.serviceAccount. The two are never the same.
+    # Works like operator.serviceAccount.create. The operator and the agents must use different ServiceAccounts.
     create: true
     name: ""
-    # Such as eks.amazonaws.com/role-arn, for web identity instead of a Secret.
+    # For example, eks.amazonaws.com/role-arn, to use a web identity instead of a Secret.
     annotations: {}
-  # Further environment: proxies of the way to the store, KUBECONFIG to reach the API server in another way.
+  # Additional environment variables, such as proxy settings for the store, or KUBECONFIG to connect to the API server
+  # in another way.
   extraEnv: []
-  # Further volumes of the pod, and where the agent sees them.
+  # Additional volumes for the pod. Mount them with extraVolumeMounts.
   extraVolumes: []
   extraVolumeMounts: []
 
-# EtcdRecoveries, which take objects back out of a backup (docs/how-to/one-object.md). They need agent.restore.enabled.
+# Settings for EtcdRecoveries, which recover individual objects from a backup (docs/how-to/one-object.md). They require
+# agent.restore.enabled.
 recovery:
-  # ServiceAccounts of this namespace that they may name. Agents may get tokens of these, and of no others.
+  # The ServiceAccounts in this namespace that an EtcdRecovery may use. The agents can request tokens only for these
+  # accounts.
   serviceAccounts: []
 
-# All nodes that are no masters. Nothing runs there but what is switched on here.
+# Settings for worker nodes. By default, Lifeboat runs no agents or other node-level pods on them.
 workers:
-  # After a restore of all masters kubelets of workers hold revisions that are no more. With `restartKubelets: All` in an EtcdRestore the
-  # operator restarts them, one after another, and stops at the first that does not come back. On each it makes a pod of the agent's image
-  # for some seconds: privileged, with the host's processes, and with agent.priorityClassName. **The operator may then make such pods in
-  # this namespace (an admission policy refuses others), and read nodes.** The kubelets must be the unit kubelet.service of systemd.
+  # Lets the operator restart the kubelets of worker nodes after a restore, because they have cached data from revisions
+  # that no longer exist. If an EtcdRestore has `restartKubelets: All`, the operator restarts them one at a time, and
+  # stops if a node does not reconnect. On each node, it runs a pod with the agent's image for a few seconds. The pod is
+  # privileged, and uses the host PID namespace and agent.priorityClassName. The kubelet must run as the systemd unit
+  # kubelet.service.
+  # **If enabled, the operator can create these privileged pods in this namespace, and can read Nodes.** An admission
+  # policy rejects any other pod that it creates.
   restart:
     enabled: false
-    # Requests of zero, because nobody has to leave a full worker for some seconds of nearly nothing.
+    # The requests are zero, so that this short-lived pod does not evict other pods from a full node.
     resources:
       requests: {cpu: "0", memory: "0"}
       limits: {cpu: 500m, memory: 128Mi}
 
-# Closes the operator's pods but for what they need. Agents are in the network of their masters, which NetworkPolicies do not reach: close
-# theirs by agent.listen, or by the masters' own firewall.
+# Creates a NetworkPolicy that allows only the traffic that the operator needs. NetworkPolicies do not apply to the
+# agents, which use the host network. To restrict access to the agents, use agent.listen or the nodes' firewall.
 networkPolicy:
   enabled: false
-  # Who may read the operator's /metrics, as `from` of a NetworkPolicy. Empty: everybody.
+  # Who can read the operator's /metrics, in the format of a NetworkPolicy's `from`. If empty, all sources are allowed.
   metricsFrom: []
-  # Where the API server is, as `to` of a NetworkPolicy, such as [{ipBlock: {cidr: 10.0.0.0/24}}]. Empty: anywhere.
+  # Addresses of the API server, in the format of a NetworkPolicy's `to`, such as [{ipBlock: {cidr: 10.0.0.0/24}}]. If
+  # empty, all destinations are allowed.
   apiServer: []
-  # That of the Service `kubernetes`, and that on which the masters listen: networks differ in which of them they look at.
+  # The port of the `kubernetes` Service, and the port on which the API servers listen. Both are listed because network
+  # plugins differ in which one they check.
   apiServerPorts: [443, 6443]
 
-# ClusterRoles for people, to be bound within this namespace: <name>-view, <name>-edit, <name>-restore-approver,
-# <name>-backup-opener. They carry no namespace in their name: set false for a second release of the same name in another namespace. Such a
-# release also shares the CRDs, for which Helm wants --take-ownership.
+# ClusterRoles for users, to bind in this namespace: <name>-view, <name>-edit, <name>-restore-approver and
+# <name>-backup-opener. Their names do not include the namespace. If you install a second release with the same name in
+# another namespace, set `create: false` for it. That release also shares the CRDs, so install it with --take-ownership.
 userRoles:
   create: true
-  # Whoever has the cluster's role `view` in this namespace may read Lifeboat's objects. Nothing is ever added to `edit` or
-  # `admin`: write access to these objects equals cluster-admin, because a location decides where all of etcd is copied to.
+  # Lets users who have the built-in `view` role in this namespace read Lifeboat's objects. Write access is never added
+  # to `edit` or `admin`. It is equivalent to cluster-admin, because a location determines where all of etcd's data is
+  # copied to.
   aggregateToView: true
 
 monitoring:
-  # This and the next are for the Prometheus operator; its CRDs must be installed.
+  # Creates a PodMonitor. Requires the CRDs of the Prometheus Operator.
   podMonitor:
     enabled: false
     interval: 60s
     labels: {}
-  # Alerts. Each links to its section of the runbook.
+  # Creates a PrometheusRule with alerts, each of which links to its section of the runbook. Requires the CRDs of the
+  # Prometheus Operator.
   prometheusRule:
     enabled: false
     labels: {}
-    # Address of a runbook of your own, with a section for each alert. Empty: docs/runbook.md of this version.
+    # URL of your own runbook, with a section for each alert. If empty, alerts link to docs/runbook.md of this version.
     runbookUrl: ""
-  # A dashboard for Grafana, in a ConfigMap that its sidecar finds by the label.
+  # Creates a ConfigMap with a Grafana dashboard. Grafana's sidecar finds it by its labels.
   dashboard:
     enabled: false
     labels: {grafana_dashboard: "1"}
-    # Such as {grafana_folder: etcd}.
+    # For example, {grafana_folder: etcd}.
     annotations: {}
 
-# Further objects, installed and removed with the chart. Helm's templates may be used in them.
+# Additional objects to install and uninstall with the chart. They can contain Helm templates.
 extraObjects: []

@@ -1,9 +1,11 @@
-# Argo CD reads no conditions of kinds that it does not know, and would call every object of Lifeboat healthy at once. This tells it their
-# health, and gives schedules the action "Back up now". Merge it into the ConfigMap that is there:
+# Adds health checks for Lifeboat's objects to Argo CD, which would otherwise treat them all as healthy. Also adds the
+# action "Back up now" to schedules. Merge this file into the existing ConfigMap:
 #
 #   kubectl -n argocd patch configmap argocd-cm --patch-file argocd-cm.yaml
 #
-# Whoever may use the action needs `p, ROLE, applications, action/etcd.lifeboat.dev/EtcdBackupSchedule/backup-now, */*, allow` in argocd-rbac-cm.
+# To let a role use the action, add this line to argocd-rbac-cm:
+#
+#   p, ROLE, applications, action/etcd.lifeboat.dev/EtcdBackupSchedule/backup-now, */*, allow
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -22,7 +24,7 @@ data:
     end
     local ready = conditions.Ready
     if ready == nil or (obj.status.observedGeneration ~= nil and obj.status.observedGeneration ~= obj.metadata.generation) then
-      return {status = "Progressing", message = "Waits for the operator of Lifeboat"}
+      return {status = "Progressing", message = "Waiting for the Lifeboat operator"}
     end
     local health = {status = "Progressing", message = ready.message}
     if conditions.Stalled ~= nil and conditions.Stalled.status == "True" then
@@ -30,7 +32,7 @@ data:
     elseif ready.reason == "AwaitingApproval" then
       health.status = "Suspended"
     elseif ready.status == "True" then
-      -- A suspended schedule too: Argo CD would wait for it, and never end a sync.
+      -- This includes suspended schedules. Otherwise Argo CD would wait for them, and the sync would never finish.
       health.status = "Healthy"
     end
     return health

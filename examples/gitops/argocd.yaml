@@ -1,6 +1,7 @@
-# Lifeboat and its schedules by Argo CD. First argocd-cm.yaml, or Argo CD says nothing of their health.
+# Installs Lifeboat and its schedules with Argo CD. First merge argocd-cm.yaml, so that Argo CD reports their health.
 #
-# Credentials do not belong into Git: make the Secret `offsite` with what you make Secrets with (External Secrets, Sealed Secrets, SOPS).
+# Do not store credentials in Git. Create the Secret `offsite` with a tool such as External Secrets, Sealed Secrets or
+# SOPS.
 apiVersion: argoproj.io/v1alpha1
 kind: Application
 metadata:
@@ -19,7 +20,7 @@ spec:
       valuesObject:
         agent:
           restore:
-            enabled: false # true: EtcdRestores can be carried out, and the agents' pods are privileged
+            enabled: false # true enables EtcdRestores, and makes the agents' pods privileged
   syncPolicy:
     automated: {}
     managedNamespaceMetadata:
@@ -64,7 +65,7 @@ spec:
                   name: offsite
   syncPolicy:
     automated: {}
-    # The kinds come with the other application.
+    # Retry until the lifeboat application has installed the CRDs.
     retry:
       limit: 10
     syncOptions:

@@ -1,6 +1,8 @@
-# Lifeboat and its schedules by Flux, which reads the conditions of these kinds as they are: a HelmRelease is Ready when they are.
+# Installs Lifeboat and its schedules with Flux. Flux understands the conditions of Lifeboat's objects, so a HelmRelease
+# is Ready when its objects are Ready.
 #
-# Credentials do not belong into Git: make the Secret `offsite` with what you make Secrets with (External Secrets, Sealed Secrets, SOPS).
+# Do not store credentials in Git. Create the Secret `offsite` with a tool such as External Secrets, Sealed Secrets or
+# SOPS.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -35,7 +37,7 @@ spec:
   values:
     agent:
       restore:
-        enabled: false # true: EtcdRestores can be carried out, and the agents' pods are privileged
+        enabled: false # true enables EtcdRestores, and makes the agents' pods privileged
 ---
 apiVersion: helm.toolkit.fluxcd.io/v2
 kind: HelmRelease
@@ -44,7 +46,7 @@ metadata:
   namespace: lifeboat
 spec:
   interval: 1h
-  # The kinds come with it.
+  # The lifeboat release installs the CRDs.
   dependsOn:
     - name: lifeboat
   chart:

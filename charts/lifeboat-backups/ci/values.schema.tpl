@@ -40,13 +40,13 @@ one tool at hand that reads YAML. What JSON Schema has no word for (CEL rules, q
 {{- $strings := dict "type" "object" "additionalProperties" (dict "type" "string") -}}
 {{- dict
   "$schema" "https://json-schema.org/draft/2020-12/schema"
-  "title" "Values of the chart lifeboat-backups"
+  "title" "Values of the lifeboat-backups chart"
   "$comment" "Generated from charts/lifeboat/templates/crds by `hack/charts.sh --write`. Do not edit."
   "type" "object"
   "additionalProperties" false
   "properties" (dict
-    "global" (dict "type" "object" "description" "Set by Helm where this is the dependency of another chart; not read.")
-    "enabled" (dict "const" true "description" "For a chart that has this one as its dependency, with `condition: lifeboat-backups.enabled`. Where it is false nothing of this chart is looked at.")
+    "global" (dict "type" "object" "description" "Set by Helm if this chart is a dependency of another chart. Not used.")
+    "enabled" (dict "const" true "description" "For use as a dependency of another chart, with `condition: lifeboat-backups.enabled`. If false, Helm skips this chart.")
     "labels" $strings
     "annotations" $strings
     "locations" (dict

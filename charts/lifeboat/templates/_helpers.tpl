@@ -58,7 +58,7 @@ be absent: `helm upgrade --reuse-values` knows no value that its last release di
 {{- $component := index . 1 -}}
 {{- $account := (index $chart.Values $component).serviceAccount -}}
 {{- if not (or (include "lifeboat.makesAccount" .) $account.name) -}}
-{{- fail (printf "%s.serviceAccount.create is false: name the account that is there in %s.serviceAccount.name" $component $component) -}}
+{{- fail (printf "%s.serviceAccount.create is false: set %s.serviceAccount.name to the name of an existing ServiceAccount" $component $component) -}}
 {{- end -}}
 {{- default (printf "%s-%s" (include "lifeboat.fullname" $chart) $component) $account.name -}}
 {{- end }}
@@ -99,10 +99,10 @@ be absent: `helm upgrade --reuse-values` knows no value that its last release di
 {{- $agent := .Values.agent -}}
 {{- if $agent.restore.enabled -}}
 {{- if or (not $agent.hostTools.install) $agent.toolsDir -}}
-{{- fail "agent.restore.enabled needs agent.hostTools.install, and no agent.toolsDir: the executor of a restore is the program that is installed on the master" -}}
+{{- fail "agent.restore.enabled requires agent.hostTools.install=true and an empty agent.toolsDir, because a restore runs the binary that the chart installs on the node" -}}
 {{- end -}}
 {{- if not $agent.host.etcdData -}}
-{{- fail "agent.restore.enabled needs agent.host.etcdData: the restored data is staged there" -}}
+{{- fail "agent.restore.enabled requires agent.host.etcdData, because the restored data is staged in that directory" -}}
 {{- end -}}
 {{- end -}}
 {{- end }}
@@ -112,7 +112,7 @@ be absent: `helm upgrade --reuse-values` knows no value that its last release di
 {{- $names := list -}}
 {{- range .Values.agent.directories -}}
 {{- if has .name $names -}}
-{{- fail (printf "agent.directories: two of them are called %s" .name) -}}
+{{- fail (printf "agent.directories: the name %s is used more than once" .name) -}}
 {{- end -}}
 {{- $names = append $names .name -}}
 {{- end -}}
@@ -141,7 +141,7 @@ be absent: `helm upgrade --reuse-values` knows no value that its last release di
 {{- end -}}
 {{- end -}}
 {{- if not $state.covered -}}
-{{- fail (printf "agent.discovery.%s: %s is in none of the directories that the agent sees (%s): set agent.host.etcdData, or add its directory to agent.host.directories" $key $path (join ", " $seen)) -}}
+{{- fail (printf "agent.discovery.%s: %s is not in any directory that the agent mounts (%s): set agent.host.etcdData, or add its directory to agent.host.directories" $key $path (join ", " $seen)) -}}
 {{- end -}}
 {{- end -}}
 {{- end }}

@@ -70,7 +70,7 @@ spec:
   validations:
     - expression: "variables.node != ''"
       message: >-
-        this token names no node; an agent needs a service account token that is bound to a pod or a node
+        this token does not identify a node; an agent needs a service account token that is bound to a pod or a node
       reason: Forbidden
     - expression: "!variables.isMember || object.metadata.name == variables.node"
       message: an agent may write only the EtcdMember of its own node
@@ -78,7 +78,7 @@ spec:
     - expression: >-
         !(variables.isMember && variables.isStatus) ||
         variables.changed.all(k, !(k in ['conditions', 'observedGeneration']))
-      message: conditions and observedGeneration of an EtcdMember are the operator's
+      message: conditions and observedGeneration of an EtcdMember may be written only by the operator
       reason: Forbidden
     - expression: >-
         !variables.isWork || variables.changed.size() == 0 || variables.isImport || variables.isProgress ||
@@ -102,14 +102,14 @@ spec:
         !variables.isBackup || variables.isStatus ||
         request.operation == 'CREATE' && variables.imported.matches('^[0-9]{8}-[0-9]{6}-[0-9a-f]{8}$')
       message: >-
-        an agent creates an EtcdBackup only as the record of an archive in the bucket (annotation
-        etcd.lifeboat.dev/imported: the backupId), and never changes one
+        an agent may create an EtcdBackup only for a backup that it found in a location (with the backup ID in the
+        annotation etcd.lifeboat.dev/imported), and may not modify one
       reason: Forbidden
     - expression: >-
         !variables.isBackup || variables.isStatus ||
         object.metadata.?annotations.orValue({}).all(k,
         k in ['etcd.lifeboat.dev/imported', 'etcd.lifeboat.dev/slot', 'etcd.lifeboat.dev/schedule-uid'])
-      message: the record of an archive in the bucket carries no annotation that asks for anything
+      message: an agent may set only the annotations imported, slot and schedule-uid (etcd.lifeboat.dev/) on an EtcdBackup
       reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -20,8 +20,8 @@ spec:
         authorizer.serviceAccount(request.namespace, '{{ include "lifeboat.account" (list . "operator") }}').group('etcd.lifeboat.dev')
         .resource('etcdbackups').namespace(request.namespace).check('create').allowed()
       messageExpression: >-
-        'nothing will come of this ' + object.kind + ' in namespace ' + request.namespace +
-        ': Lifeboat is installed in {{ .Release.Namespace }} and looks at no other namespace; apply it there (-n {{ .Release.Namespace }})'
+        'this ' + object.kind + ' will be ignored in namespace ' + request.namespace +
+        ': Lifeboat watches only namespace {{ .Release.Namespace }}; apply the object there (-n {{ .Release.Namespace }})'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -53,9 +53,9 @@ spec:
           labels: {severity: critical, namespace: {{ $namespace }}}
           annotations:
             runbook_url: {{ $runbook }}#lifeboatbackuptooold
-            summary: The newest backup of schedule {{ "{{ $labels.schedule }}" }} is older than it may be.
+            summary: The newest backup of schedule {{ "{{ $labels.schedule }}" }} is too old.
             description: >-
-              For {{ "{{ $value | humanizeDuration }}" }} there has been no good backup. See
+              There has been no successful backup for {{ "{{ $value | humanizeDuration }}" }}. Run
               `kubectl -n {{ $namespace }} describe etcdbs {{ "{{ $labels.schedule }}" }}`.
         - alert: LifeboatScheduleNotReady
           expr: |-
@@ -65,8 +65,8 @@ spec:
           labels: {severity: warning, namespace: {{ $namespace }}}
           annotations:
             runbook_url: {{ $runbook }}#lifeboatschedulenotready
-            summary: Schedule {{ "{{ $labels.schedule }}" }} cannot be followed, so its backups stop or fail.
-            description: See `kubectl -n {{ $namespace }} get etcdbs {{ "{{ $labels.schedule }}" }} -o wide`.
+            summary: Schedule {{ "{{ $labels.schedule }}" }} is not Ready, so its backups fail or are not started.
+            description: Run `kubectl -n {{ $namespace }} get etcdbs {{ "{{ $labels.schedule }}" }} -o wide`.
         - alert: LifeboatBackupsFail
           expr: max by (cluster, schedule) (lifeboat_schedule_consecutive_failures{namespace="{{ $namespace }}"}) >= 2
           labels: {severity: warning, namespace: {{ $namespace }}}
@@ -74,7 +74,7 @@ spec:
             runbook_url: {{ $runbook }}#lifeboatbackupsfail
             summary: The last {{ "{{ $value }}" }} backups of schedule {{ "{{ $labels.schedule }}" }} failed.
             description: >-
-              See `kubectl -n {{ $namespace }} get etcdb -l etcd.lifeboat.dev/schedule={{ "{{ $labels.schedule }}" }} -o wide`.
+              Run `kubectl -n {{ $namespace }} get etcdb -l etcd.lifeboat.dev/schedule={{ "{{ $labels.schedule }}" }} -o wide`.
         - alert: LifeboatNotRebuildable
           expr: |-
             max by (cluster, schedule, reason) (lifeboat_schedule_rebuildable{namespace="{{ $namespace }}"}) == 0
@@ -84,18 +84,18 @@ spec:
           annotations:
             runbook_url: {{ $runbook }}#lifeboatnotrebuildable
             summary: >-
-              If all masters are lost, the backups of schedule {{ "{{ $labels.schedule }}" }} alone do not bring the cluster
-              back ({{ "{{ $labels.reason }}" }}).
+              The backups of schedule {{ "{{ $labels.schedule }}" }} are not enough to rebuild the cluster if all
+              control-plane nodes are lost ({{ "{{ $labels.reason }}" }}).
             description: >-
-              The condition Rebuildable says what is missing: `kubectl -n {{ $namespace }} describe etcdbs {{ "{{ $labels.schedule }}" }}`.
+              The Rebuildable condition shows what is missing. Run `kubectl -n {{ $namespace }} describe etcdbs {{ "{{ $labels.schedule }}" }}`.
         - alert: LifeboatLocationUnavailable
           expr: max by (cluster, location) (lifeboat_location_available{namespace="{{ $namespace }}"}) == 0
           for: 15m
           labels: {severity: warning, namespace: {{ $namespace }}}
           annotations:
             runbook_url: {{ $runbook }}#lifeboatlocationunavailable
-            summary: Location {{ "{{ $labels.location }}" }} does not answer its probes.
-            description: See `kubectl -n {{ $namespace }} get etcdbl {{ "{{ $labels.location }}" }} -o wide`.
+            summary: Location {{ "{{ $labels.location }}" }} is unavailable.
+            description: Run `kubectl -n {{ $namespace }} get etcdbl {{ "{{ $labels.location }}" }} -o wide`.
         - alert: LifeboatLocationNotWritable
           expr: |-
             max by (cluster, location) (lifeboat_location_writable{namespace="{{ $namespace }}"}) == 0
@@ -104,8 +104,8 @@ spec:
           labels: {severity: warning, namespace: {{ $namespace }}}
           annotations:
             runbook_url: {{ $runbook }}#lifeboatlocationnotwritable
-            summary: Location {{ "{{ $labels.location }}" }} answers, but takes no archives of this cluster.
-            description: See `kubectl -n {{ $namespace }} describe etcdbl {{ "{{ $labels.location }}" }}`.
+            summary: Location {{ "{{ $labels.location }}" }} is reachable, but this cluster cannot write backups to it.
+            description: Run `kubectl -n {{ $namespace }} describe etcdbl {{ "{{ $labels.location }}" }}`.
         - alert: LifeboatHeldAfterRestore
           expr: max by (cluster, location) (lifeboat_location_held_after_restore{namespace="{{ $namespace }}"}) == 1
           for: 1h
@@ -113,15 +113,15 @@ spec:
           annotations:
             runbook_url: {{ $runbook }}#lifeboatheldafterrestore
             summary: A restore reverted retention or encryption in location {{ "{{ $labels.location }}" }}.
-            description: Lifeboat does not follow the restored settings until you decide. Run `kubectl lifeboat status`.
+            description: Lifeboat does not apply the restored settings until you accept or change them. Run `kubectl lifeboat status`.
         - alert: LifeboatArchivesLost
           expr: sum by (cluster, reason) (max by (cluster, schedule, reason) (lifeboat_unusable_archives{namespace="{{ $namespace }}"})) > 0
           labels: {severity: critical, namespace: {{ $namespace }}}
           annotations:
             runbook_url: {{ $runbook }}#lifeboatarchiveslost
             summary: >-
-              {{ "{{ $value }}" }} archives that were complete cannot be used any more ({{ "{{ $labels.reason }}" }}).
-            description: Somebody deleted or altered them in the store. See `kubectl -n {{ $namespace }} get etcdb -o wide`.
+              {{ "{{ $value }}" }} completed backups are no longer usable ({{ "{{ $labels.reason }}" }}).
+            description: Their files were deleted or modified in the store. Run `kubectl -n {{ $namespace }} get etcdb -o wide`.
         - alert: LifeboatBackupNotVerified
           expr: max by (cluster, schedule) (lifeboat_last_backup_verified{namespace="{{ $namespace }}"}) == 0
           for: 15m
@@ -129,9 +129,9 @@ spec:
           annotations:
             runbook_url: {{ $runbook }}#lifeboatbackupnotverified
             summary: >-
-              The newest backup of schedule {{ "{{ $labels.schedule }}" }} was not verified at the level asked for.
+              The newest backup of schedule {{ "{{ $labels.schedule }}" }} was not verified at the requested level.
             description: >-
-              See the condition Verified: `kubectl -n {{ $namespace }} get etcdb -l
+              The Verified condition shows the reason. Run `kubectl -n {{ $namespace }} get etcdb -l
               etcd.lifeboat.dev/schedule={{ "{{ $labels.schedule }}" }} -o wide`.
         - alert: LifeboatRehearsalFails
           expr: |-
@@ -143,15 +143,15 @@ spec:
             runbook_url: {{ $runbook }}#lifeboatrehearsalfails
             summary: The rehearsal of schedule {{ "{{ $labels.schedule }}" }} failed, or cannot run.
             description: >-
-              See the condition Rehearsed: `kubectl -n {{ $namespace }} describe etcdbs {{ "{{ $labels.schedule }}" }}`.
+              The Rehearsed condition shows the reason. Run `kubectl -n {{ $namespace }} describe etcdbs {{ "{{ $labels.schedule }}" }}`.
         - alert: LifeboatMemberNotReady
           expr: max by (cluster, node) (lifeboat_member_ready{namespace="{{ $namespace }}"}) == 0
           for: 15m
           labels: {severity: warning, namespace: {{ $namespace }}}
           annotations:
             runbook_url: {{ $runbook }}#lifeboatmembernotready
-            summary: The etcd member of {{ "{{ $labels.node }}" }} cannot be backed up.
-            description: See `kubectl -n {{ $namespace }} get etcdm {{ "{{ $labels.node }}" }} -o wide`.
+            summary: The etcd member on node {{ "{{ $labels.node }}" }} cannot be backed up.
+            description: Run `kubectl -n {{ $namespace }} get etcdm {{ "{{ $labels.node }}" }} -o wide`.
         - alert: LifeboatCertificateEnds
           expr: |-
             min by (cluster, node) (lifeboat_member_certificate_expiry_timestamp_seconds{namespace="{{ $namespace }}"}) - time()
@@ -161,8 +161,8 @@ spec:
           annotations:
             runbook_url: {{ $runbook }}#lifeboatcertificateends
             summary: >-
-              The certificate by which {{ "{{ $labels.node }}" }} reaches etcd ends in {{ "{{ $value | humanizeDuration }}" }}.
-            description: From then on this master makes no backups. On kubeadm, `kubeadm certs renew all` renews it.
+              The etcd client certificate of node {{ "{{ $labels.node }}" }} expires in {{ "{{ $value | humanizeDuration }}" }}.
+            description: After it expires, this node cannot take backups. On kubeadm, renew it with `kubeadm certs renew all`.
         # Objects may show what was true before: where statuses are refused nothing else says so.
         - alert: LifeboatWritesRefused
           expr: |-
@@ -173,9 +173,9 @@ spec:
           labels: {severity: critical, namespace: {{ $namespace }}}
           annotations:
             runbook_url: {{ $runbook }}#lifeboatwritesrefused
-            summary: The API server refuses what the operator of Lifeboat writes ({{ "{{ $labels.reason }}" }}).
+            summary: The API server is rejecting writes by the Lifeboat operator ({{ "{{ $labels.reason }}" }}).
             description: >-
-              Backups may not be made, and objects may show what was true before. See
+              Backups might not run, and the status of Lifeboat's objects might be out of date. Run
               `kubectl -n {{ $namespace }} logs -l app.kubernetes.io/component=operator`.
         - alert: LifeboatMalformedObjects
           expr: max by (cluster, kind) (lifeboat_malformed_objects{namespace="{{ $namespace }}"}) > 0
@@ -184,8 +184,8 @@ spec:
           annotations:
             runbook_url: {{ $runbook }}#lifeboatmalformedobjects
             summary: >-
-              {{ "{{ $value }}" }} objects of kind {{ "{{ $labels.kind }}" }} cannot be read and are left alone.
-            description: The operator's log names them; are CRDs and operator of the same version?
+              {{ "{{ $value }}" }} objects of kind {{ "{{ $labels.kind }}" }} cannot be parsed, so the operator ignores them.
+            description: The operator's log lists the objects. Check that the CRDs and the operator have the same version.
         # Without a leader none of the above would ever fire. Expected is one wherever agents are seen, or an operator was within a day; and
         # one at all.
         - alert: LifeboatNoLeader
@@ -202,8 +202,8 @@ spec:
           labels: {severity: critical, namespace: {{ $namespace }}}
           annotations:
             runbook_url: {{ $runbook }}#lifeboatnoleader
-            summary: No operator of Lifeboat leads, so no backup becomes due.
+            summary: The Lifeboat operator has no leader, so no backups are started.
             description: >-
-              See `kubectl -n {{ $namespace }} get pods -l app.kubernetes.io/component=operator` and their logs.
+              Run `kubectl -n {{ $namespace }} get pods -l app.kubernetes.io/component=operator`, and check the pods' logs.
 {{- end }}
 {{- end }}

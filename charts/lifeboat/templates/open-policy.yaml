@@ -40,7 +40,7 @@ spec:
     - expression: >-
         variables.isKept ||
         variables.permit.matches('^[0-9a-f]{64} [0-9TZ:-]{20} ') && variables.permit.substring(86) == request.userInfo.username
-      message: the permit in annotation etcd.lifeboat.dev/open must be of whoever writes it
+      message: the permit in the annotation etcd.lifeboat.dev/open must name the user who writes it
       reason: Forbidden
     - expression: >-
         oldObject == null ||
@@ -51,7 +51,7 @@ spec:
           name in oldObject.metadata.?annotations.orValue({}) && variables.annotations[name] == oldObject.metadata.annotations[name]) &&
         oldObject.metadata.?annotations.orValue({}).all(name, name in variables.free || name in variables.annotations) ||
         !variables.rights.check('open').allowed() || variables.rights.check('update').allowed()
-      message: whoever has the verbs "open" and "patch" may open and pin a backup; all else needs "update" as well
+      message: the verbs "open" and "patch" only allow opening and pinning a backup; other changes also need the verb "update"
       reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -22,21 +22,21 @@ spec:
         authorizer.group('etcd.lifeboat.dev').resource('etcdbackups').namespace(request.namespace)
         .name(object.spec.backupRef.name).check('open').allowed()
       messageExpression: >-
-        'user ' + request.userInfo.username + ' may not take objects from this backup: needs verb "open" on ' +
+        'user ' + request.userInfo.username + ' may not recover objects from this backup: needs verb "open" on ' +
         'etcdbackups.etcd.lifeboat.dev "' + object.spec.backupRef.name + '"'
       reason: Forbidden
     - expression: >-
         authorizer.group('').resource('serviceaccounts').namespace(request.namespace)
         .name(object.spec.serviceAccountName).check('impersonate').allowed()
       messageExpression: >-
-        'user ' + request.userInfo.username + ' may not act as this account: needs verb "impersonate" on ' +
+        'user ' + request.userInfo.username + ' may not use this ServiceAccount: needs verb "impersonate" on ' +
         'serviceaccounts "' + object.spec.serviceAccountName + '"'
       reason: Forbidden
     - expression: >-
         !has(object.spec.identitySecretRef) || authorizer.group('').resource('secrets').namespace(request.namespace)
         .name(object.spec.identitySecretRef.name).check('get').allowed()
       messageExpression: >-
-        'user ' + request.userInfo.username + ' may not use this key: needs verb "get" on secrets "' +
+        'user ' + request.userInfo.username + ' may not use this private key: needs verb "get" on secrets "' +
         object.spec.identitySecretRef.name + '"'
       reason: Forbidden
 ---

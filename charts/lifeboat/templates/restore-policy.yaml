@@ -46,7 +46,7 @@ spec:
         authorizer.group('etcd.lifeboat.dev').resource(n[0]).namespace(request.namespace).name(n[1]).check('use').allowed())
       # Says everything that is named: messages cannot ask the authorizer.
       messageExpression: >-
-        'user ' + request.userInfo.username + ' may not restore from what is named here: needs verb "use" (group etcd.lifeboat.dev) on ' +
+        'user ' + request.userInfo.username + ' may not use these objects in a restore: needs verb "use" (group etcd.lifeboat.dev) on ' +
         variables.named.map(n, n[0] + '/' + n[1]).join(', ')
       reason: Forbidden
 ---

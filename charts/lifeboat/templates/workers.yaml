@@ -69,7 +69,7 @@ spec:
         (c.image == '{{ $image }}' || c.image.startsWith('{{ $image }}@sha256:')) && !has(c.command) &&
         has(c.args) && c.args.size() == 3 && c.args[0] == 'restart-kubelet' && c.args[1] == '--unless-since' &&
         c.args[2].matches('^[0-9TZ:.-]+$') && !has(c.env) && !has(c.envFrom) && !has(c.lifecycle) && !has(c.livenessProbe) && !has(c.readinessProbe) && !has(c.startupProbe))
-      message: the operator makes no other pods than those that restart the kubelets of workers
+      message: the operator may create only pods that restart the kubelets of worker nodes
       reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
