@@ -133,7 +133,8 @@ impl BackupRunner {
         let shelf = BackupPublisher::new(&location, &self.cluster_uid, &order.backup_id, &keys, cancel);
         if let Some(manifest) = bounds.within(shelf.adopt()).await?? {
             tracing::info!(backup = %order.backup_id, "the backup already exists in the location");
-            return Ok(archive_facts(&manifest, &shelf.manifest_uri()?));
+            let pin = bounds.within(shelf.fetch_pin()).await??;
+            return Ok(ArchiveFacts { pin, ..archive_facts(&manifest, &shelf.manifest_uri()?) });
         }
         bounds.within(self.check_ownership(&location, cancel)).await??;
         let (store, cluster, me) = (location.store.as_ref(), self.cluster_uid.as_str(), &self.host_id);

@@ -25,6 +25,8 @@ use lifeboat_master::host::identity::HostId;
 use lifeboat_storage::{ObjectStore, StoreError};
 use tokio_util::sync::CancellationToken;
 
+pub(crate) use self::import::pin_facts;
+pub(crate) use self::pass::LARGEST_MARK;
 use self::pass::{CatalogRun, FoundRemnants};
 pub use self::sweep::{BackupRemnant, remnant_of, remove_marks};
 use self::sweep::{RemnantSweeper, SWEEP_LIMIT, may_sweep};

@@ -126,10 +126,13 @@ async fn a_member_that_dies_while_its_file_is_read_is_replaced_by_the_next() -> 
 #[tokio::test]
 async fn without_the_api_server_an_agent_finishes_its_backup_and_reports_later() -> Result<()> {
     let mut cluster = TestCluster::start(ClusterSetup::one_node("apidown")).await?;
-    fill(&cluster, 8).await?;
+    // Long enough for the agent to report its progress, which it does every 10 seconds.
+    fill(&cluster, 24).await?;
     cluster.create_location("good").await?;
     cluster.apply(&backup_on("b", "good", None, &json!({"bytesPerSecond": "1Mi"}))).await?;
-    cluster.wait_until("etcdb", "b", |b| b.pointer("/status/execution/stage").is_some()).await?;
+    // While it prepares, the agent still reads the location and its Secret from the API server.
+    let is_reading = |b: &Value| b.pointer("/status/execution/stage") == Some(&json!("Reading"));
+    cluster.wait_until("etcdb", "b", is_reading).await?;
     cluster.node("master-0")?.stop_pod("kube-apiserver").await?;
     let is_written = async || anyhow::Ok(look_into(&cluster, BUCKET, "good")?.is_one_backup().then_some(()));
     eventually("the archive", LIMIT, is_written).await.with_context(|| cluster.log_tails())?;

@@ -8,9 +8,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use lifeboat_crds::backup::PinFacts;
 use lifeboat_crds::manifest::{Manifest, SealedManifest};
 use lifeboat_crds::signing::{SignatureDomain, SignatureState};
-use lifeboat_crds::{BackupId, layout};
+use lifeboat_crds::{BackupId, Time, layout};
 use lifeboat_master::host::crash_point::{CrashPoint, crash_point};
 use lifeboat_master::host::keys::HostKeys;
 use lifeboat_storage::{
@@ -21,6 +22,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::error::BackupError;
 use crate::archive_tasks::{ArchiveHandle, abort_uploads, is_named, remove_data};
+use crate::catalog::{LARGEST_MARK, pin_facts};
 use crate::manifest::{ClusterManifests, FoundManifest, ManifestError};
 
 /// Longest for a small question to the store, its retries included.
@@ -85,6 +87,16 @@ impl<'s> BackupPublisher<'s> {
                 Err(BackupError::DataDiffers { uri, found: meta.size, expected })
             }
             Err(StoreError::NotFound { .. }) => Err(BackupError::DataMissing { uri }),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// The pin of an adopted backup. A restore brings back the EtcdBackup as it was before anybody could pin it.
+    pub async fn fetch_pin(&self) -> Result<Option<PinFacts>, BackupError> {
+        let key = ObjectKey::parse(layout::pin(self.cluster, self.backup)).map_err(StoreError::from)?;
+        match self.ask("reading the pin", || self.store.get_small(&key, LARGEST_MARK)).await {
+            Ok(bytes) => Ok(Some(pin_facts(&bytes, Time(jiff::Timestamp::now())))),
+            Err(StoreError::NotFound { .. }) => Ok(None),
             Err(error) => Err(error.into()),
         }
     }

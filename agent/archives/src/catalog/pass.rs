@@ -44,7 +44,7 @@ const MOST_WORDS: usize = 256;
 /// archives go where many schedules run every minute.
 const MOST_REMNANTS: usize = 10_000;
 /// A pin, or the word that an archive is deleted, is a few hundred bytes.
-const LARGEST_MARK: usize = 64 << 10;
+pub const LARGEST_MARK: usize = 64 << 10;
 /// Data without a manifest that is older belongs to no attempt that may still write one.
 const OLD: Duration = Duration::from_secs(86_400);
 

@@ -227,3 +227,12 @@ async fn an_altered_manifest_is_not_adopted_and_one_of_an_unknown_key_is() {
     assert!(matches!(error, BackupError::Manifest(ManifestError::Altered { .. })), "{error}");
     assert_eq!(error.reason(), lifeboat_crds::Reason::ArchiveCorrupt);
 }
+
+#[tokio::test]
+async fn the_pin_beside_a_backup_is_found() {
+    let fixture = PublisherFixture::new(true);
+    assert_eq!(fixture.shelf().fetch_pin().await.unwrap(), None);
+    let key = ObjectKey::parse(layout::pin(CLUSTER, &id())).unwrap();
+    fixture.store.put(&key, Bytes::from_static(b"{"), PutMode::Overwrite).await.unwrap();
+    assert!(fixture.shelf().fetch_pin().await.unwrap().is_some_and(|pin| pin.reason.is_some()));
+}
