@@ -84,7 +84,7 @@ names() {
     /^[^ ]/ {inside = 0}
     inside && /^  name: / && name == "" {name = $2; print kind "/" name}' "$1" |
     grep -E '^(ClusterRole|ClusterRoleBinding|ValidatingAdmissionPolicy|ValidatingAdmissionPolicyBinding)/' |
-    grep -vE -- '-(view|edit|restore-approver|backup-opener)$'
+    grep -vE -- '-(view|daily|edit|restore-approver|backup-opener)$'
 }
 
 # One version for programs and charts.
@@ -165,7 +165,19 @@ has "$work/lifeboat.everything" \
   "request.userInfo.username == 'system:serviceaccount:lifeboat:etcd-lifeboat-agent'" \
   "kind: PodMonitor" "kind: PrometheusRule" "dnsPolicy: Default"
 lacks "$work/lifeboat.everything" "initContainers:" "host-tools" "kubelet-config" "priorityClassName" "aggregate-to-view" "name: lifeboat-(agent|operator)$"
-lacks "$work/lifeboat.without-roles" "restore-approver"
+lacks "$work/lifeboat.without-roles" "restore-approver" "name: lifeboat-daily$"
+
+# Only read access is aggregated into the built-in roles.
+[ "$(grep -c 'aggregate-to-' "$work/lifeboat.default")" = 1 ] || die "more than the view role is aggregated"
+lacks "$work/lifeboat.default" "aggregate-to-(edit|admin)"
+
+# The role for daily work is safe only with its policy, which applies to writes that have the verb `restricted`.
+for file in "$work"/lifeboat.*; do
+  [ "$(grep -cE '^  name: .*-daily-work\.lifeboat$' "$file")" = 2 ] || die "$(basename "$file"): the daily-work policy or its binding is missing"
+done
+awk 'BEGIN {RS = "\n---\n"} /\n  name: lifeboat-daily\n/' "$work/lifeboat.default" | grep '^ *verbs: ' > "$work/daily"
+has "$work/daily" "verbs: [create, patch, restricted]"
+lacks "$work/daily" "update|delete|approve|open" "(create|patch)\]"
 
 # Agents get tokens only of the accounts that are listed for recoveries.
 lacks "$work/lifeboat.default" "serviceaccounts/token"

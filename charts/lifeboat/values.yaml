@@ -226,14 +226,14 @@ networkPolicy:
   # plugins differ in which one they check.
   apiServerPorts: [443, 6443]
 
-# ClusterRoles for users, to bind in this namespace: <name>-view, <name>-edit, <name>-restore-approver and
-# <name>-backup-opener. Their names do not include the namespace. If you install a second release with the same name in
-# another namespace, set `create: false` for it. That release also shares the CRDs, so install it with --take-ownership.
+# ClusterRoles for users, to bind in this namespace: <name>-view, <name>-daily, <name>-edit, <name>-restore-approver and
+# <name>-backup-opener. <name>-edit alone is equivalent to cluster-admin. Their names do not include the namespace. If you
+# install a second release with the same name in another namespace, set `create: false` for it. That release also shares
+# the CRDs, so install it with --take-ownership.
 userRoles:
   create: true
-  # Lets users who have the built-in `view` role in this namespace read Lifeboat's objects. Write access is never added
-  # to `edit` or `admin`. It is equivalent to cluster-admin, because a location determines where all of etcd's data is
-  # copied to.
+  # Lets users who have the built-in `view`, `edit` or `admin` role in this namespace read Lifeboat's objects. Write
+  # access is never added to the built-in roles.
   aggregateToView: true
 
 monitoring:

@@ -147,7 +147,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $agent }}}
 subjects:
   - {kind: ServiceAccount, name: {{ include "lifeboat.account" (list . "agent") }}, namespace: {{ .Release.Namespace }}}
 ---
-# The only rights outside of the namespace.
+# The agents' only permissions outside the namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -1,9 +1,8 @@
 {{- if .Values.userRoles.create }}
 {{- $name := include "lifeboat.fullname" . }}
-# For people. Only reading is ever aggregated into the cluster's own roles, and through `view` it reaches `edit` and `admin`.
-# Writing is not: whoever writes a location and a backup sends a copy of all of etcd, every Secret of the cluster in it, to a
-# place of his choice, and whoever restores replaces all of it. That is more than `edit` or `admin` of one namespace may
-# mean, so it is bound by hand, in this namespace, to those who are cluster-admin anyway.
+# Roles for users. The chart's README describes what each one allows.
+#
+# Only this read-only role is aggregated, into the built-in `view` and through it into `edit` and `admin`.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -15,7 +14,48 @@ rules:
     resources: [etcdbackups, etcdbackuplocations, etcdbackupschedules, etcdrestores, etcdrecoveries, etcdmembers]
     verbs: [get, list, watch]
 ---
-# Everything but the decision to restore: a restore made with this role waits for somebody else's approval.
+# Daily work: back up, pin, pause, resume and plan a restore. It cannot read the data in a backup, or delete a backup.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ $name }}-daily
+  {{- include "lifeboat.metadata" (dict "chart" .) | nindent 2 }}
+rules:
+  - apiGroups: [etcd.lifeboat.dev]
+    resources: [etcdbackups, etcdbackuplocations, etcdbackupschedules, etcdrestores, etcdrecoveries, etcdmembers]
+    verbs: [get, list, watch]
+  # The verb `restricted` makes daily-policy.yaml limit these writes. Never add `update`, which lifts the limits.
+  - apiGroups: [etcd.lifeboat.dev]
+    resources: [etcdbackups]
+    verbs: [create, patch, restricted]
+  - apiGroups: [etcd.lifeboat.dev]
+    resources: [etcdbackupschedules]
+    verbs: [patch, restricted]
+  # Without `patch`, because the policy cannot know who created a restore.
+  - apiGroups: [etcd.lifeboat.dev]
+    resources: [etcdrestores]
+    verbs: [create, restricted]
+  # To name them in a restore.
+  - apiGroups: [etcd.lifeboat.dev]
+    resources: [etcdbackups, etcdbackuplocations, etcdbackupschedules]
+    verbs: [use]
+  # For the plugin's status, doctor and describe commands.
+  - apiGroups: ["", events.k8s.io]
+    resources: [events]
+    verbs: [get, list, watch]
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [get, list]
+  - apiGroups: [apps]
+    resources: [daemonsets, deployments]
+    verbs: [get, list]
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    resourceNames: [lifeboat-operator]
+    verbs: [get]
+---
+# Equivalent to cluster-admin, even without another role: its user can send a backup, with every Secret of the cluster, to
+# their own bucket, encrypted with their own key. It does not include the approval of restores.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -33,7 +73,7 @@ rules:
     resources: [etcdbackups, etcdbackuplocations, etcdbackupschedules]
     verbs: [use]
 ---
-# The decision to restore, and nothing else: no creation, so that two people are needed where nobody has both roles.
+# Approves, cancels and repeats existing restores, and so can replace all data of the cluster. It cannot create a restore.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -50,8 +90,9 @@ rules:
     resources: [etcdbackups, etcdbackuplocations, etcdbackupschedules]
     verbs: [use]
 ---
-# Reading a backup, and every Secret of the cluster in it, through the API server and an agent's pod. That pod shares its master's
-# network, so whoever has this role reaches what listens there on loopback. Patch: opening leaves a permit in the EtcdBackup.
+# Reads the data in a backup, including every Secret of the cluster, so treat it as cluster-admin. The port-forward to an
+# agent's pod also reaches everything that listens on the node's loopback address. Opening writes a permit into the
+# EtcdBackup, which needs `patch`; open-policy.yaml limits that to opening, pinning and unpinning.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
