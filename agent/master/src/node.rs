@@ -17,7 +17,7 @@ use lifeboat_etcd::status::fetch_member;
 use lifeboat_snapshot::read_versions;
 use lifeboat_storage::ENVIRONMENT;
 
-use self::flags::HostArguments;
+use self::flags::{HELP_HEADING, HostArguments};
 use crate::control_plane::pods::StaticPodFiles;
 use crate::data_volume::layout::{EtcdDirectories, MemberAddress, database_in};
 use crate::host::discovery::{EtcdDiscovery, Platform};
@@ -54,9 +54,11 @@ pub struct NodeArguments {
     host: HostArguments,
     /// Directory in which Lifeboat stores its state.
     #[arg(long, env = "LIFEBOAT_STATE_DIR", default_value = "/var/lib/lifeboat")]
+    #[arg(help_heading = HELP_HEADING, hide_short_help = true)]
     pub state_dir: PathBuf,
     /// Directory of the etcd tools, with one subdirectory per minor version.
     #[arg(long, env = "LIFEBOAT_TOOLS_DIR", default_value = "/opt/lifeboat/tools")]
+    #[arg(help_heading = HELP_HEADING, hide_short_help = true)]
     pub tools_dir: PathBuf,
 }
 
@@ -212,13 +214,7 @@ pub fn directories_of(root: &HostRoot, found: &EtcdDiscovery) -> Result<EtcdDire
     let (Some(volume), Some(data_dir), Some(name), false) =
         (&found.volume, &found.data_dir, &found.name, found.peer_urls.is_empty())
     else {
-        let all = found.problems.iter().chain(&found.restore_problems).chain(&found.remarks);
-        let words: Vec<&str> = all.map(String::as_str).collect();
-        return Err(NodeError::Refused(format!(
-            "cannot detect etcd's data volume, name or peer URLs on this node: {}. If you moved the manifests, add \
-             --manifest-dir DIR. To see what was detected, run `lifeboat etcd validate`",
-            words.join("; ")
-        )));
+        return Err(NodeError::Refused(explain_undetected(found)));
     };
     if !found.restore_problems.is_empty() {
         return Err(NodeError::Refused(found.restore_problems.join("; ")));
@@ -229,6 +225,24 @@ pub fn directories_of(root: &HostRoot, found: &EtcdDiscovery) -> Result<EtcdDire
         wal_dir: found.wal_dir.as_ref().map(seen),
         own: MemberAddress { name: name.clone(), peer_urls: found.peer_urls.clone() },
     })
+}
+
+fn explain_undetected(found: &EtcdDiscovery) -> String {
+    if let Some(directory) = &found.searched_directory {
+        return format!("no etcd manifest found in {}. If you moved it, add --manifest-dir DIR", directory.display());
+    }
+    let mut findings: Vec<&str> = Vec::new();
+    for finding in found.problems.iter().chain(&found.restore_problems).chain(&found.remarks) {
+        // A problem may quote a remark.
+        if !findings.iter().any(|earlier| earlier.contains(finding.as_str())) {
+            findings.push(finding);
+        }
+    }
+    format!(
+        "cannot detect etcd's data volume, name or peer URLs on this node: {}. To see what was detected, run `lifeboat \
+         etcd validate`",
+        findings.join("; ")
+    )
 }
 
 /// Where the manifests are that are held, as the host names it; nothing where none are.
@@ -269,6 +283,7 @@ mod tests {
     use lifeboat_etcd::server::{LINES, RealEtcd};
 
     use super::*;
+    use crate::host::discovery::{EtcdOverrides, HostFacts, discover};
 
     #[derive(Parser)]
     struct NodeCli {
@@ -289,6 +304,17 @@ mod tests {
         LocalMaster::discover(NodeCli::try_parse_from(["x".to_owned()].into_iter().chain(flags)).unwrap().node)
             .await
             .unwrap()
+    }
+
+    #[test]
+    fn a_missing_manifest_is_the_only_finding_and_other_findings_appear_once() {
+        let explain = |unreadable: &[&str]| {
+            let unreadable = unreadable.iter().map(ToString::to_string).collect();
+            let facts = HostFacts { manifest_dir: "/pods".into(), unreadable, ..HostFacts::default() };
+            directories_of(&HostRoot::default(), &discover(&facts, &EtcdOverrides::default())).unwrap_err().to_string()
+        };
+        assert!(explain(&[]).starts_with("no etcd manifest found in /pods."));
+        assert_eq!(explain(&["/pods/etcd.yaml cannot be read"]).matches("etcd.yaml cannot be read").count(), 1);
     }
 
     #[tokio::test]

@@ -2,13 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
+use lifeboat_master::host::yaml::parse_yaml;
 use serde_norway::Value;
 
 const SCHEME: &str = "unix://";
 
 /// The configuration with every socket of a KMS plugin where `place_of` finds it.
 pub fn reach_plugins(text: &str, place_of: impl Fn(&str) -> Option<PathBuf>) -> Result<String, String> {
-    let mut config: Value = serde_norway::from_str(text).map_err(|error| format!("it is not valid YAML: {error}"))?;
+    let mut config: Value = parse_yaml(text).map_err(|error| format!("it is not valid YAML: {error}"))?;
     let resources = config.get_mut("resources").and_then(Value::as_sequence_mut).into_iter().flatten();
     let providers = resources.filter_map(|entry| entry.get_mut("providers")?.as_sequence_mut()).flatten();
     for endpoint in providers.filter_map(|provider| provider.get_mut("kms")?.get_mut("endpoint")) {

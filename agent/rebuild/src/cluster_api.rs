@@ -11,6 +11,7 @@ use lifeboat_archives::archives::print_remark;
 use lifeboat_decisions::screen::printable;
 use lifeboat_master::data_volume::layout::PRIVATE;
 use lifeboat_master::host::crashsafe;
+use lifeboat_master::host::encoding::read_text_file;
 use lifeboat_master::kubeadm::kubelet_binding::{BINDING, ROLE, USER};
 use lifeboat_master::kubeadm::master::most_privileged_kubeconfig;
 use lifeboat_process::api_error::describe_api_error;
@@ -37,7 +38,7 @@ impl From<kube::Error> for RebuildError {
 pub async fn connect(api_server: SocketAddr, directory: &RebuildDirectory) -> Result<Client, RebuildError> {
     let admin = most_privileged_kubeconfig();
     let local = directory.kubeconfig();
-    let kubeconfig = std::fs::read_to_string(&admin).map_err(RebuildError::unreadable(&admin))?;
+    let kubeconfig = read_text_file(&admin).map_err(RebuildError::unreadable(&admin))?;
     crashsafe::replace_file(&local, with_server(&kubeconfig, &api_server.to_string())?.as_bytes(), PRIVATE)?;
     let (client, _) =
         lifeboat_process::connection::connect(Some(&local), "lifeboat").await.map_err(RebuildError::failed)?;

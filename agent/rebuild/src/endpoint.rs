@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use lifeboat_master::host::yaml::parse_yaml;
 use lifeboat_master::kubeadm::stored::CLUSTER_INFO;
 
 use crate::arguments::endpoint_with_port;
@@ -14,7 +15,7 @@ pub fn published_endpoint(cluster: &StoredCluster) -> Option<String> {
 }
 
 pub fn server_of(kubeconfig: &str) -> Option<String> {
-    let kubeconfig: serde_json::Value = serde_norway::from_str(kubeconfig).ok()?;
+    let kubeconfig: serde_json::Value = parse_yaml(kubeconfig).ok()?;
     endpoint_with_port(kubeconfig["clusters"][0]["cluster"]["server"].as_str()?, 443).ok()
 }
 

@@ -3,7 +3,9 @@
 use std::net::IpAddr;
 use std::path::Path;
 
+use lifeboat_cli::input::find_paste_error;
 use lifeboat_master::host::kubelet::DEFAULT_MANIFEST_DIR;
+use lifeboat_master::host::yaml::yaml_documents;
 use lifeboat_master::kubeadm::stored::StoredTaint;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -22,11 +24,15 @@ pub struct KubeadmConfig {
 impl KubeadmConfig {
     /// Of each kind, the first document in these texts counts.
     pub fn parse<'t>(texts: impl IntoIterator<Item = &'t str>) -> Result<Self, String> {
-        let texts = texts.into_iter().map(|text| text.trim_start_matches('\u{feff}'));
-        let documents = texts.flat_map(serde_norway::Deserializer::from_str).map(Value::deserialize);
-        let documents: Vec<Value> = documents
-            .collect::<Result<_, _>>()
-            .map_err(|error| format!("the kubeadm configuration is not valid YAML: {error}"))?;
+        let mut documents: Vec<Value> = Vec::new();
+        for text in texts {
+            let parsed: Result<Vec<Value>, _> =
+                yaml_documents(text).and_then(|all| all.map(Value::deserialize).collect());
+            documents.extend(parsed.map_err(|error| {
+                let cause = find_paste_error(text).unwrap_or_else(|| error.to_string());
+                format!("the kubeadm configuration is not valid YAML: {cause}")
+            })?);
+        }
         let find = |kind: &str| documents.iter().find(|document| document["kind"] == kind).cloned();
         let cluster = find("ClusterConfiguration").ok_or(
             "the backup has no readable ConfigMap kubeadm-config. If ConfigMaps are encrypted at rest, add \

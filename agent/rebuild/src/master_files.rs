@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use lifeboat_cli::input::{MAX_INPUT_BYTES, read_input};
 use lifeboat_master::data_volume::at_rest::AtRestKeys;
 use lifeboat_master::host::arguments::ServerArguments;
 use lifeboat_master::host::files::HostRoot;
@@ -56,8 +57,11 @@ impl SavedMaster {
         let manifests: BTreeMap<_, _> =
             manifests.filter_map(|(path, file)| Some((path.file_name()?.to_str()?.to_owned(), text(file)))).collect();
         let pods = (!manifests.is_empty()).then(|| KubeadmMaster::of_manifests(manifests)).transpose();
-        let read_private =
-            |path: &Path| std::fs::read(path).map(HostFile::private).map_err(RebuildError::unreadable(path));
+        let read_private = |path: &Path| {
+            read_input(path, MAX_INPUT_BYTES)
+                .map(|bytes| HostFile::private(bytes.as_slice()))
+                .map_err(RebuildError::unreadable(path))
+        };
         Ok(Self {
             pods: pods.map_err(RebuildError::Refused)?,
             kubelet_config,

@@ -4,6 +4,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
+use lifeboat_cli::input::{MAX_INPUT_BYTES, read_input};
 use lifeboat_master::host::encoding::decode_text;
 use lifeboat_master::host::files::HostRoot;
 use lifeboat_master::host::kubelet;
@@ -106,7 +107,11 @@ impl RebuildSurvey<'_> {
 
     /// Also gives a warning if the cluster's versions disagree.
     fn read_config(&self, cluster: &StoredCluster) -> Result<(KubeadmConfig, Option<String>), RebuildError> {
-        let read_text = |path| std::fs::read(path).and_then(decode_text).map_err(RebuildError::unreadable(path));
+        let read_text = |path| {
+            read_input(path, MAX_INPUT_BYTES)
+                .and_then(|bytes| decode_text(bytes.to_vec()))
+                .map_err(RebuildError::unreadable(path))
+        };
         let texts = [
             self.arguments.kubeadm_config.as_deref().map(read_text).transpose()?,
             self.saved.kubelet_config.clone(),

@@ -8,6 +8,7 @@ use lifeboat_decisions::screen::age;
 use lifeboat_master::data_volume::layout::MemberAddress;
 use lifeboat_master::data_volume::new_data::check_space;
 use lifeboat_master::host::endpoint::host_and_port;
+use lifeboat_master::host::yaml::parse_yaml;
 use lifeboat_master::kubeadm::master::KubeadmMaster;
 use lifeboat_master::kubeadm::stored::{KUBEADM_CONFIG, NODE_LEASES};
 use lifeboat_restore::file::order::{FileOrder, OrderSnapshot};
@@ -76,6 +77,12 @@ impl RebuildSurvey<'_> {
         let (snapshot, later) = match (&self.archive, &self.arguments.file) {
             (Some(archive), _) => {
                 (archive.fetch_snapshot(&path).await?, archive.fetch_history(&self.arguments.state_dir).await?)
+            }
+            (None, Some(file)) if file.metadata().is_ok_and(|metadata| !metadata.is_file()) => {
+                let file = file.display();
+                return Err(RebuildError::Refused(format!(
+                    "{file} is not a regular file: pass a snapshot file with --file"
+                )));
             }
             (None, Some(file)) => (copy_snapshot(file, &path, cancel)?, LaterHistory::default()),
             (None, None) => return Err(RebuildError::refused("specify the backup with --location or --file")),
@@ -167,7 +174,7 @@ fn cluster_changes(plan: &RebuildPlan, cluster: &StoredCluster) -> Vec<PlannedCh
         format!("{name} is removed, because it was still running. Its files in the location are not deleted")
     });
     let stored = cluster.config_map_entry(KUBEADM_CONFIG, "ClusterConfiguration").filter(|_| plan.has_new_endpoint());
-    let stored: Option<serde_json::Value> = stored.and_then(|text| serde_norway::from_str(&text).ok());
+    let stored: Option<serde_json::Value> = stored.and_then(|text| parse_yaml(&text).ok());
     let uploaded = stored.map(|stored| field_changes(&stored, plan.kubeadm.cluster())).unwrap_or_default();
     let changes = [
         PlannedChange::new("ConfigMap kubeadm-config", uploaded),

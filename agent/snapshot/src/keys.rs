@@ -148,7 +148,9 @@ fn walk(
     file.by_ref().take(HEAD).read_to_end(&mut head)?;
     let meta = MetaPage::newest(&head).ok_or(KeysError::Damaged(0))?;
     let (page_size, high_water) = (u64::from(meta.page_size), meta.high_water);
-    let mut walk = TreeReader { file, page_size, high_water, left: high_water };
+    // A damaged file may claim any number of pages, and refer to each of them many times.
+    let left = high_water.min(file.seek(SeekFrom::End(0))?.div_ceil(page_size));
+    let mut walk = TreeReader { file, page_size, high_water, left };
     let mut buckets = Vec::new();
     walk.node(meta.root, 0, &mut |name, flags, value| {
         if flags & BUCKET_FLAG != 0 {
@@ -201,22 +203,22 @@ struct TreeReader<'f, F> {
     file: &'f mut F,
     page_size: u64,
     high_water: u64,
-    /// Nodes that may still be read: a tree has no more of them than pages.
+    /// Pages that may still be read: a tree uses each page once.
     left: u64,
 }
 
 impl<F: Read + Seek> TreeReader<'_, F> {
     fn node(&mut self, page: u64, depth: usize, each: EntryVisitor<'_>) -> Result<(), KeysError> {
         let damaged = || KeysError::Damaged(page);
-        if depth > MAX_DEPTH || page >= self.high_water || self.left == 0 {
+        if depth > MAX_DEPTH || page >= self.high_water {
             return Err(damaged());
         }
-        self.left -= 1;
         let mut header = [0; HEADER];
         self.file.seek(SeekFrom::Start(page.checked_mul(self.page_size).ok_or_else(damaged)?))?;
         self.file.read_exact(&mut header)?;
         let header = PageHeader::parse(&header).filter(|header| header.id == page).ok_or_else(damaged)?;
         let pages = u64::from(header.overflow) + 1;
+        self.left = self.left.checked_sub(pages).ok_or_else(damaged)?;
         let length = pages.checked_mul(self.page_size).filter(|length| *length <= LARGEST_NODE).ok_or_else(damaged)?;
         let mut node = Vec::new();
         self.file.seek(SeekFrom::Start(page * self.page_size))?;

@@ -19,6 +19,7 @@ use zeroize::Zeroizing;
 use super::at_rest_rules::{IDENTITY, StoredResource};
 use super::stored_object::{is_encrypted, read_object};
 use crate::host::encoding::decode_text;
+use crate::host::yaml::yaml_documents;
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecryptError {
@@ -58,8 +59,10 @@ impl AtRestKeys {
             || "the encryption configuration is not a valid EncryptionConfiguration in YAML format".to_owned();
         let text = Zeroizing::new(decode_text(configuration.to_vec()).map_err(|_| unreadable())?);
         // Only the first document counts, as for the API server.
-        let first =
-            serde_norway::Deserializer::from_str(text.trim_start_matches('\u{feff}')).next().ok_or_else(unreadable)?;
+        let first = yaml_documents(&text)
+            .map_err(|error| format!("{}: {error}", unreadable()))?
+            .next()
+            .ok_or_else(unreadable)?;
         let document: Value = serde::Deserialize::deserialize(first).map_err(|_| unreadable())?;
         let resources = document["resources"].as_sequence().ok_or_else(unreadable)?;
         let mut parsed = Self::default();

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use lifeboat_cli::input::{MAX_INPUT_BYTES, read_regular_file};
 use zeroize::Zeroizing;
 
 use super::discovery::EtcdDiscovery;
@@ -30,8 +31,8 @@ impl LocalApiServer {
     pub fn read_file(&self, flag: &str) -> Result<Option<Zeroizing<Vec<u8>>>, String> {
         let Some(path) = self.manifest.arguments.get(flag) else { return Ok(None) };
         let path = self.manifest.host_path(path)?;
-        let content = std::fs::read(self.root.resolve(&path));
-        content.map(|bytes| Some(bytes.into())).map_err(|error| format!("{} cannot be read: {error}", path.display()))
+        let content = read_regular_file(&self.root.resolve(&path), MAX_INPUT_BYTES);
+        content.map(Some).map_err(|error| format!("{} cannot be read: {error}", path.display()))
     }
 
     /// The keys that it has at its next start.

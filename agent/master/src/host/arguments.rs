@@ -9,6 +9,7 @@ use serde_norway::Value;
 
 use super::static_pod::PodContainer;
 use super::variables::{EnvValue, expand, value_from_message};
+use super::yaml::parse_yaml;
 
 /// Where etcd listens for clients unless it is told (server/embed/config.go).
 const DEFAULT_CLIENT_URL: &str = "http://localhost:2379";
@@ -134,7 +135,7 @@ pub fn parse_arguments(container: &PodContainer, env_prefix: Option<&str>) -> Se
 
 /// Reads etcd's configuration file, whose keys are its flags; those of TLS are in two groups of their own.
 pub fn parse_config_file(text: &str) -> Result<ServerArguments, serde_norway::Error> {
-    let whole: BTreeMap<String, Value> = serde_norway::from_str(text.trim_start_matches('\u{feff}'))?;
+    let whole: BTreeMap<String, Value> = parse_yaml(text)?;
     let mut arguments = ServerArguments::default();
     for (key, value) in whole {
         let prefix = match key.as_str() {

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
+use lifeboat_cli::input::{MAX_INPUT_BYTES, read_regular_file};
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 use x509_parser::pem::Pem;
@@ -92,7 +93,8 @@ fn read_first<T>(
     path: &Path,
     read: impl FnOnce(&X509Certificate<'_>) -> Result<T, String>,
 ) -> Result<T, CertificateError> {
-    let bytes = std::fs::read(path).map_err(|source| CertificateError::Unreadable { path: path.to_owned(), source })?;
+    let bytes = read_regular_file(path, MAX_INPUT_BYTES)
+        .map_err(|source| CertificateError::Unreadable { path: path.to_owned(), source })?;
     parse_first(&bytes, read).map_err(|words| CertificateError::NotPem { path: path.to_owned(), words })
 }
 

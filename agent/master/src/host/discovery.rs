@@ -176,6 +176,9 @@ pub struct EtcdDiscovery {
     pub platform: Platform,
     /// The manifest that starts etcd.
     pub manifest: Option<PathBuf>,
+    /// The manifest directory, if it has no manifest for etcd and nothing else explains that.
+    #[serde(skip)]
+    pub searched_directory: Option<PathBuf>,
     /// Whether that manifest starts etcd under lifeboat's supervisor.
     pub is_supervised: bool,
     /// etcd's `--name`.
@@ -285,6 +288,7 @@ pub fn discover(facts: &HostFacts, overrides: &EtcdOverrides) -> EtcdDiscovery {
         found.restore_problems.push(SERVICE_RESTORE.to_owned());
     } else {
         found.problems.push(no_etcd_message(facts, &servers, found.platform));
+        found.searched_directory = platform::is_manifest_missing(facts, &servers).then(|| facts.manifest_dir.clone());
         data::volume_without_manifest(facts, &mut found);
     }
     if found.endpoint.is_none() || found.manifest.is_some() {

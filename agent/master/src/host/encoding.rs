@@ -1,14 +1,25 @@
-//! The text of files that people write on many systems. Pure.
+//! The text of files that people write on many systems.
 
 use std::io;
+use std::path::Path;
+
+use lifeboat_cli::input::{MAX_INPUT_BYTES, read_regular_file};
+use zeroize::Zeroizing;
 
 /// The text of bytes as YAML's readers take them: UTF-8, or UTF-16 that begins with its mark, as some editors on
 /// Windows save it.
 pub fn decode_text(bytes: Vec<u8>) -> io::Result<String> {
-    let text = decode_utf16(&bytes).unwrap_or_else(|| String::from_utf8(bytes).ok());
+    // The bytes may be a key.
+    let bytes = Zeroizing::new(bytes);
+    let text = decode_utf16(&bytes).unwrap_or_else(|| std::str::from_utf8(&bytes).ok().map(str::to_owned));
     text.ok_or_else(|| {
         io::Error::new(io::ErrorKind::InvalidData, "it is not UTF-8 text, which the kubelet requires: save it as UTF-8")
     })
+}
+
+/// Reads a configuration file of the node, within the limit for input files.
+pub fn read_text_file(path: &Path) -> io::Result<String> {
+    decode_text(std::mem::take(&mut *read_regular_file(path, MAX_INPUT_BYTES)?))
 }
 
 /// The text of bytes that begin with the mark of UTF-16; `Some(None)` where they are none all the same.
@@ -22,7 +33,12 @@ pub fn decode_utf16(bytes: &[u8]) -> Option<Option<String>> {
 
 fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Option<String> {
     let (units, []) = bytes.as_chunks::<2>() else { return None };
-    String::from_utf16(&units.iter().copied().map(unit).collect::<Vec<u16>>()).ok()
+    // Large enough from the start, so that no copy of a key stays in freed memory.
+    let mut text = Zeroizing::new(String::with_capacity(units.len() * 3));
+    for character in char::decode_utf16(units.iter().copied().map(unit)) {
+        text.push(character.ok()?);
+    }
+    Some(std::mem::take(&mut *text))
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
+use lifeboat_cli::input::{MAX_INPUT_BYTES, read_regular_file};
 use lifeboat_etcd::client::{EtcdEndpoint, TlsFiles};
 
 use super::certificate::{read_names, read_not_after};
@@ -20,14 +21,12 @@ use super::discovery::{
     CredentialFiles, DistributionMarker, EtcdDiscovery, EtcdOverrides, HostFacts, configured_data_dir, discover,
     volumes_to_compare, wanted_config_file,
 };
-use super::encoding::decode_text;
+use super::encoding::read_text_file;
 use super::endpoint::{host_and_port, reachable_urls};
 use super::expired_certificates::find_expired_certificates;
 pub use super::kubelet::configured_manifest_dir;
 use super::kubelet::find_manifest_dir;
 
-/// A manifest is a few KiB; a file beyond this is something else and is not read into memory.
-const LARGEST_MANIFEST: u64 = 1 << 20;
 /// `kublr validate` only reads its own configuration.
 const KUBLR_ANSWERS_WITHIN: Duration = Duration::from_secs(10);
 /// As many links as Linux follows.
@@ -234,7 +233,7 @@ fn ask_kublr(program: &Path) -> Option<String> {
     // A thread of its own, left behind where a child of the program keeps the pipe open.
     std::thread::spawn(move || {
         let mut text = Vec::new();
-        if output.by_ref().take(LARGEST_MANIFEST).read_to_end(&mut text).is_ok() {
+        if output.by_ref().take(MAX_INPUT_BYTES).read_to_end(&mut text).is_ok() {
             let _ = sender.send(text);
         }
     });
@@ -280,14 +279,7 @@ pub(super) fn read_manifests(
 
 /// A regular file of a manifest's size; nothing for directories and the like.
 fn read_small(path: &Path) -> io::Result<Option<String>> {
-    let metadata = std::fs::metadata(path)?;
-    if !metadata.is_file() {
-        return Ok(None);
-    }
-    if metadata.len() > LARGEST_MANIFEST {
-        return Err(io::Error::other(format!("it is too large for a manifest ({} bytes)", metadata.len())));
-    }
-    std::fs::read(path).and_then(decode_text).map(Some)
+    std::fs::metadata(path)?.is_file().then(|| read_text_file(path)).transpose()
 }
 
 /// The first candidate whose three files exist, with the paths of this process; further ones come along, for an etcd
@@ -307,7 +299,15 @@ fn choose_credentials(root: &HostRoot, candidates: &[CredentialFiles]) -> Result
             (Some(path), _) => missing.push(path.display().to_string()),
         }
     }
-    if chosen.is_some() {
+    if let Some(TlsFiles { ca, cert, key, others: _ }) = &chosen {
+        for path in [ca, cert, key] {
+            // Other errors are reported when the file is used.
+            if let Err(error) = read_regular_file(path, MAX_INPUT_BYTES)
+                && matches!(error.kind(), io::ErrorKind::FileTooLarge | io::ErrorKind::InvalidData)
+            {
+                return Err(format!("{} cannot be read: {error}", path.display()));
+            }
+        }
         return Ok(chosen);
     }
     if missing.is_empty() {

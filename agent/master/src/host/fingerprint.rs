@@ -3,6 +3,7 @@
 
 use std::path::PathBuf;
 
+use lifeboat_cli::input::{MAX_INPUT_BYTES, read_regular_file};
 use sha2::{Digest, Sha256};
 
 use super::discovery::ApiServerFiles;
@@ -31,8 +32,8 @@ pub fn read_fingerprints(root: &HostRoot, files: &ApiServerFiles) -> ConfigFinge
 fn hash_files(root: &HostRoot, paths: &[PathBuf], unreadable: &mut Vec<String>) -> Option<String> {
     let mut hash = Sha256::new();
     for path in paths {
-        match std::fs::read(root.resolve(path)) {
-            Ok(content) => hash.update(content),
+        match read_regular_file(&root.resolve(path), MAX_INPUT_BYTES) {
+            Ok(content) => hash.update(content.as_slice()),
             Err(error) => {
                 unreadable.push(format!("{} cannot be read to compute its fingerprint: {error}", path.display()));
                 return None;

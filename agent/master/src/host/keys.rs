@@ -9,20 +9,19 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use lifeboat_cli::input::{MAX_INPUT_BYTES, read_input, read_regular_file};
 use lifeboat_crds::signing::{KeyId, KnownKeys, PublicKey, SigningKey, SigningKeyError};
 use rand::TryRngCore;
 use zeroize::Zeroizing;
 
 use super::crashsafe::{self, FileWriteError};
+use super::encoding::decode_text;
 use super::optional_file::none_if_missing;
-use super::small_file::read_small;
 
 const INSTALLATION: &str = "installation";
 const HOST: &str = "host";
 /// A key in PEM has about 120 bytes.
 const LARGEST_KEY: u64 = 16 << 10;
-/// A disaster kit has some thousand, certificates of stores among them.
-const LARGEST_KIT: u64 = 1 << 20;
 const BEGIN: &str = "-----BEGIN PUBLIC KEY-----";
 const END: &str = "-----END PUBLIC KEY-----";
 
@@ -157,13 +156,13 @@ fn read_key(path: &Path) -> Result<Option<ParsedKey>, HostKeysError> {
     if !has_extension(path, "key") {
         return Ok(None);
     }
-    let key = SigningKey::from_pem(&read_text(path, LARGEST_KEY)?);
+    let key = SigningKey::from_pem(&read_key_text(path)?);
     key.map(ParsedKey::Private).map(Some).map_err(|source| HostKeysError::NotAKey { path: path.to_owned(), source })
 }
 
 /// Every key in a file; in JSON its lines end otherwise.
 fn read_publics(path: &Path) -> Result<Vec<PublicKey>, HostKeysError> {
-    let text = read_text(path, LARGEST_KIT)?.replace("\\n", "\n");
+    let text = text_of(path, read_input(path, MAX_INPUT_BYTES))?.replace("\\n", "\n");
     let blocks = text.split_inclusive(END).filter_map(|part| part.find(BEGIN).and_then(|at| part.get(at..)));
     let keys: Result<Vec<_>, _> = blocks.map(PublicKey::from_pem).collect();
     match keys {
@@ -174,15 +173,18 @@ fn read_publics(path: &Path) -> Result<Vec<PublicKey>, HostKeysError> {
 }
 
 fn read_public(path: &Path) -> Result<PublicKey, HostKeysError> {
-    PublicKey::from_pem(&read_text(path, LARGEST_KEY)?)
+    PublicKey::from_pem(&read_key_text(path)?)
         .map_err(|source| HostKeysError::NotAKey { path: path.to_owned(), source })
 }
 
-fn read_text(path: &Path, largest: u64) -> Result<Zeroizing<String>, HostKeysError> {
-    let unreadable = |source| HostKeysError::Unreadable { path: path.to_owned(), source };
-    let bytes = read_small(path, largest).map_err(unreadable)?;
-    let text = std::str::from_utf8(&bytes).map_err(|error| unreadable(io::Error::other(error)))?;
-    Ok(Zeroizing::new(text.to_owned()))
+fn read_key_text(path: &Path) -> Result<Zeroizing<String>, HostKeysError> {
+    text_of(path, read_regular_file(path, LARGEST_KEY))
+}
+
+fn text_of(path: &Path, read: io::Result<Zeroizing<Vec<u8>>>) -> Result<Zeroizing<String>, HostKeysError> {
+    let not_text = |_| io::Error::new(io::ErrorKind::InvalidData, "it is not a text file");
+    let text = read.and_then(|bytes| decode_text(bytes.to_vec()).map_err(not_text));
+    text.map(Zeroizing::new).map_err(|source| HostKeysError::Unreadable { path: path.to_owned(), source })
 }
 
 /// Files of a directory in the order of their names, without those that are being written; none where there is none.

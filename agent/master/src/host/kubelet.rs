@@ -6,9 +6,10 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 
 use super::arguments::ServerArguments;
-use super::encoding::decode_text;
+use super::encoding::read_text_file;
 use super::files::HostRoot;
 use super::optional_file::none_if_missing;
+use super::yaml::parse_yaml;
 
 pub const CONFIG: &str = "/var/lib/kubelet/config.yaml";
 pub const DEFAULT_MANIFEST_DIR: &str = "/etc/kubernetes/manifests";
@@ -78,9 +79,9 @@ fn read_told(root: &HostRoot, running: Vec<String>, unreadable: &mut Vec<String>
 }
 
 fn read_config(path: &Path) -> Result<Option<PathBuf>, String> {
-    let text = none_if_missing(std::fs::read(path).and_then(decode_text));
+    let text = none_if_missing(read_text_file(path));
     let Some(text) = text.map_err(|error| format!("cannot be read ({error})"))? else { return Ok(None) };
-    let config = serde_norway::from_str::<KubeletConfig>(text.trim_start_matches('\u{feff}'));
+    let config = parse_yaml::<KubeletConfig>(&text);
     Ok(config.map_err(|error| format!("cannot be parsed ({error})"))?.static_pod_path)
 }
 
@@ -119,7 +120,7 @@ fn configured_line(root: &HostRoot) -> Vec<String> {
             files.push(path.to_owned());
         }
     }
-    let texts = files.iter().filter_map(|file| std::fs::read_to_string(root.resolve(file)).ok());
+    let texts = files.iter().filter_map(|file| read_text_file(&root.resolve(file)).ok());
     texts.flat_map(|text| flags_in(&text)).collect()
 }
 

@@ -12,8 +12,10 @@ use serde::Deserialize;
 
 use super::arguments::ServerArguments;
 use super::certificate::{parse_not_after, read_not_after};
+use super::encoding::read_text_file;
 use super::files::HostRoot;
 use super::kubelet::kubelet_arguments;
+use super::yaml::parse_yaml;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -61,8 +63,8 @@ fn ended_certificate(root: &HostRoot, line: &ServerArguments, now: Timestamp) ->
     if root.resolve(bootstrap).exists() {
         return None;
     }
-    let text = std::fs::read_to_string(root.resolve(kubeconfig)).ok()?;
-    let KubeConfig { current_context, contexts, users } = serde_norway::from_str(&text).ok()?;
+    let text = read_text_file(&root.resolve(kubeconfig)).ok()?;
+    let KubeConfig { current_context, contexts, users } = parse_yaml(&text).ok()?;
     let context = contexts.into_iter().find(|context| context.name == current_context)?.context;
     let user = users.into_iter().find(|user| user.name == context.user)?.user;
     let (place, not_after) = match user {

@@ -6,11 +6,13 @@
 
 use std::fmt::{self, Write as _};
 
+use lifeboat_cli::input::find_paste_error;
 use serde::de::{Deserialize, Deserializer, EnumAccess, MapAccess, SeqAccess, VariantAccess, Visitor};
 use serde_norway::{Mapping, Value};
 
 use super::arguments::{variable_of, without_flags};
 use super::static_pod::StaticPod;
+use super::yaml::yaml_documents;
 
 /// What YAML 1.1, which the kubelet reads, takes for a truth value, a number or nothing.
 const WORDS: [&str; 11] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null", "inf", "nan"];
@@ -44,6 +46,13 @@ pub struct PodDocument(Value);
 
 impl PodDocument {
     pub fn parse(text: &str) -> Result<Self, InvalidPodError> {
+        Self::parse_pod(text).map_err(|InvalidPodError(message)| match find_paste_error(text) {
+            Some(cause) => InvalidPodError(format!("{cause} ({message})")),
+            None => InvalidPodError(message),
+        })
+    }
+
+    fn parse_pod(text: &str) -> Result<Self, InvalidPodError> {
         let value = if text.trim_start().starts_with('{') { read_json(text)? } else { read_yaml(text)? };
         for (key, expected) in [("apiVersion", "v1"), ("kind", "Pod")] {
             let found = value.get(key).and_then(Value::as_str);
@@ -140,7 +149,7 @@ fn read_yaml(text: &str) -> Result<Value, InvalidPodError> {
     // Left there, it would shift the first line.
     let text = text.trim_start_matches('\u{feff}');
     let refused = |error: serde_norway::Error| InvalidPodError(words_of(&error, text));
-    let first = serde_norway::Deserializer::from_str(text).next();
+    let first = yaml_documents(text).map_err(|error| InvalidPodError(error.to_string()))?.next();
     let LenientYaml(mut value) =
         first.map_or(Ok(LenientYaml(Value::Null)), LenientYaml::deserialize).map_err(refused)?;
     value.apply_merge().map_err(refused)?;

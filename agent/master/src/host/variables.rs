@@ -3,6 +3,11 @@
 
 use std::collections::BTreeMap;
 
+/// How much variables may add to one value. Each variable can double the one before it.
+const MAX_SUBSTITUTED_BYTES: usize = 16 << 10;
+/// The most unresolved variables that are reported for one value. Each report quotes the value.
+const MAX_REPORTS: usize = 8;
+
 pub type ContainerEnvironment = BTreeMap<String, EnvValue>;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,21 +29,39 @@ pub fn value_after(before: &ContainerEnvironment, text: &str) -> EnvValue {
 pub fn expand(text: &str, variables: &ContainerEnvironment, unknown: &mut Vec<String>) -> String {
     let mut expanded = String::with_capacity(text.len());
     let mut rest = text;
+    let (mut substituted, max_reports) = (0, unknown.len() + MAX_REPORTS);
+    let after_last_name = text.rfind(')').map_or(text.len(), |at| text.len() - at - 1);
+    let mut report = |message: &dyn Fn() -> String| {
+        if unknown.len() < max_reports {
+            unknown.push(message());
+        }
+    };
     while let Some(at) = rest.find('$') {
         expanded.push_str(&rest[..at]);
         let after = &rest[at + 1..];
         if let Some(escaped) = after.strip_prefix('$') {
             expanded.push('$');
             rest = escaped;
-        } else if let Some((name, tail)) = after.strip_prefix('(').and_then(|open| open.split_once(')')) {
-            match variables.get(name) {
+        } else if after.len() > after_last_name
+            && let Some((name, tail)) = after.strip_prefix('(').and_then(|open| open.split_once(')'))
+        {
+            let variable = variables.get(name);
+            if let Some(EnvValue::Literal(value) | EnvValue::Partly(value)) = variable {
+                substituted += value.len();
+            }
+            match variable {
+                Some(_) if substituted > MAX_SUBSTITUTED_BYTES => {
+                    let limit = MAX_SUBSTITUTED_BYTES >> 10;
+                    report(&|| format!("variables such as $({name}) add more than {limit} KiB to one value"));
+                    expanded.push_str(&format!("$({name})"));
+                }
                 Some(EnvValue::Literal(value)) => expanded.push_str(value),
                 Some(EnvValue::Partly(value)) => {
-                    unknown.push(value_from_message(&format!("part of $({name}) in {text:?}")));
+                    report(&|| value_from_message(&format!("part of $({name}) in {text:?}")));
                     expanded.push_str(value);
                 }
                 Some(EnvValue::Elsewhere) => {
-                    unknown.push(value_from_message(&format!("$({name}) in {text:?}")));
+                    report(&|| value_from_message(&format!("$({name}) in {text:?}")));
                     expanded.push_str(&format!("$({name})"));
                 }
                 None => expanded.push_str(&format!("$({name})")),
@@ -80,5 +103,14 @@ mod tests {
         }
         // A dollar that was escaped once is text from then on.
         assert_eq!(expand("$(LATE)", &variables, &mut Vec::new()), "$(HOST)");
+    }
+
+    #[test]
+    fn variables_that_double_each_other_stay_small() {
+        let mut variables = ContainerEnvironment::from([("A".to_owned(), EnvValue::Literal("x".to_owned()))]);
+        for _ in 0..100 {
+            variables.insert("A".to_owned(), value_after(&variables, "$(A)$(A)"));
+        }
+        assert!(matches!(&variables["A"], EnvValue::Partly(value) if value.len() < 2 * MAX_SUBSTITUTED_BYTES));
     }
 }

@@ -16,6 +16,7 @@ use crate::host::certificate::read_names;
 use crate::host::files::HostRoot;
 use crate::host::kubelet;
 use crate::host::static_pod::{PodContainer, StaticPod, normalized_path, parse_static_pod};
+use crate::host::yaml::parse_yaml;
 
 /// Settings have some KiB; a larger file is data or a program.
 const LARGEST_FILE: u64 = 256 << 10;
@@ -68,8 +69,7 @@ impl HostFile {
 
     /// Null where it is none.
     fn as_yaml(&self) -> Value {
-        serde_norway::from_slice(self.content.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&self.content))
-            .unwrap_or_default()
+        std::str::from_utf8(&self.content).ok().and_then(|text| parse_yaml(text).ok()).unwrap_or_default()
     }
 }
 

@@ -7,32 +7,43 @@ use crate::host::discovery::EtcdOverrides;
 use crate::host::discovery::kublr::SERVICES;
 use crate::host::files::{HostOptions, HostRoot};
 
+/// Set on each flag, because clap would apply a heading of the struct to the command's later flags too.
+pub(super) const HELP_HEADING: &str = "Node discovery";
+
 /// How to find etcd, for layouts that are not detected automatically.
 #[derive(Clone, Debug, clap::Args)]
 pub struct HostArguments {
     /// Path at which the node's root file system is mounted.
     #[arg(long, env = "LIFEBOAT_HOST_ROOT", default_value = "/")]
+    #[arg(help_heading = HELP_HEADING, hide_short_help = true)]
     pub(super) host_root: PathBuf,
     /// Directory of the static pod manifests on this node. Defaults to the kubelet's setting.
     #[arg(long, env = "LIFEBOAT_MANIFEST_DIR")]
+    #[arg(help_heading = HELP_HEADING, hide_short_help = true)]
     pub(super) manifest_dir: Option<PathBuf>,
     /// Client URL of this node's etcd member.
     #[arg(long, env = "LIFEBOAT_ETCD_ENDPOINT")]
+    #[arg(help_heading = HELP_HEADING, hide_short_help = true)]
     etcd_endpoint: Option<String>,
     /// Path on this node of the CA certificate that signed etcd's server certificate.
     #[arg(long, env = "LIFEBOAT_ETCD_CA")]
+    #[arg(help_heading = HELP_HEADING, hide_short_help = true)]
     etcd_ca: Option<PathBuf>,
     /// Path on this node of the client certificate for etcd.
     #[arg(long, env = "LIFEBOAT_ETCD_CERT")]
+    #[arg(help_heading = HELP_HEADING, hide_short_help = true)]
     etcd_cert: Option<PathBuf>,
     /// Path on this node of the client certificate's private key.
     #[arg(long, env = "LIFEBOAT_ETCD_KEY")]
+    #[arg(help_heading = HELP_HEADING, hide_short_help = true)]
     etcd_key: Option<PathBuf>,
     /// etcd's data directory on this node.
     #[arg(long, env = "LIFEBOAT_DATA_DIR")]
+    #[arg(help_heading = HELP_HEADING, hide_short_help = true)]
     data_dir: Option<PathBuf>,
     /// Service names of Kublr, its kubelet and the container runtime, if they differ from the defaults.
     #[arg(long, env = "LIFEBOAT_KUBLR_SERVICES", value_name = "KUBLR,KUBELET,DOCKER", value_parser = parse_services)]
+    #[arg(help_heading = HELP_HEADING, hide_short_help = true)]
     kublr_services: Option<String>,
     /// Path of the lifeboat binary on this node, for work that must outlive the agent's container.
     #[arg(long, env = "LIFEBOAT_HOST_PROGRAM", default_value = "/opt/lifeboat/bin/lifeboat", hide = true)]

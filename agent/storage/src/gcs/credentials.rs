@@ -6,7 +6,8 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::fmt;
-use std::path::PathBuf;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -194,12 +195,21 @@ fn bearer(token: &str) -> Result<HeaderValue, http::header::InvalidHeaderValue> 
     Ok(value)
 }
 
+/// Refuses pipes, devices and large files (docs/reference/input-files.md).
+fn read_credentials_file(path: &Path) -> io::Result<String> {
+    let metadata = std::fs::metadata(path)?;
+    if !metadata.is_file() || metadata.len() > 1 << 20 {
+        return Err(io::Error::other("it is not a regular file of at most 1 MiB"));
+    }
+    std::fs::read_to_string(path)
+}
+
 /// Finds out where tokens come from. Asks nobody yet.
 pub(super) fn open(key: Option<GcsKey>, bucket: &str, http: TokenHttp) -> Result<TokenSource, StoreError> {
     let key = match (key, std::env::var_os("GOOGLE_APPLICATION_CREDENTIALS").filter(|path| !path.is_empty())) {
         (Some(key), _) => Some(key),
         (None, Some(path)) => {
-            let text = std::fs::read_to_string(&path).map_err(|error| {
+            let text = read_credentials_file(Path::new(&path)).map_err(|error| {
                 let path = PathBuf::from(&path);
                 let words = format!("{} (GOOGLE_APPLICATION_CREDENTIALS) cannot be read: {error}", path.display());
                 StoreError::CredentialsMissing { words }
@@ -331,9 +341,12 @@ impl WorkloadFederation {
     async fn subject_token(&self) -> Result<String, TokenError> {
         let SubjectTokenSource { file, url, headers, format } = &self.account.credential_source;
         let text = match (file, url) {
-            (Some(file), _) => tokio::fs::read_to_string(file)
-                .await
-                .map_err(|error| format!("{} (credential_source.file) cannot be read: {error}", file.display()))?,
+            (Some(file), _) => {
+                let path = file.clone();
+                tokio::task::spawn_blocking(move || read_credentials_file(&path))
+                    .await?
+                    .map_err(|error| format!("{} (credential_source.file) cannot be read: {error}", file.display()))?
+            }
             (None, Some(url)) => {
                 let mut request = Request::builder().method(Method::GET).uri(url);
                 for (name, value) in headers {

@@ -5,6 +5,8 @@ use std::path::PathBuf;
 use serde::Deserialize;
 use serde_norway::Value;
 
+use crate::host::yaml::parse_yaml;
+
 pub const DEFAULT_VOLUME: &str = "/mnt/master-pd/etcd";
 
 /// What Kublr's services are called: its own, its kubelet's, that of containers.
@@ -54,7 +56,7 @@ fn find_path(text: &str) -> Result<Option<PathBuf>, String> {
     let mut failed = None;
     // By hand: a parser of streams ends at the first document that is none, and the program's log lines are such.
     for document in text.split("\n---") {
-        match serde_norway::from_str::<Value>(document.trim_start_matches("---")) {
+        match parse_yaml::<Value>(document.trim_start_matches("---")) {
             Ok(value) => {
                 if let Some(path) = value.get("etcd_storage").and_then(|storage| storage.get("path")) {
                     return PathBuf::deserialize(path).map(Some).map_err(|error| error.to_string());

@@ -128,6 +128,12 @@ pub fn no_etcd_message(facts: &HostFacts, servers: &ManifestServers, platform: P
     }
 }
 
+/// Whether etcd's manifest is absent, as opposed to invalid, unreadable or not needed on this node.
+pub fn is_manifest_missing(facts: &HostFacts, servers: &ManifestServers) -> bool {
+    let is_denied = facts.unreadable.iter().any(|message| message.contains("ermission denied"));
+    !is_denied && refused_etcd(facts, servers).is_none() && external_etcd(servers).is_none()
+}
+
 /// The servers that this node's API server uses, where none of them is the node itself.
 fn external_etcd(servers: &ManifestServers) -> Option<String> {
     let api_server = servers.first("kube-apiserver")?;

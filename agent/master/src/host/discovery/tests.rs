@@ -53,6 +53,7 @@ fn kubeadm_as_it_comes_is_understood_whole() {
         server_certificate: Some("/etc/kubernetes/pki/etcd/server.crt".into()),
         shown_certificates: vec!["/etc/kubernetes/pki/etcd/server.crt".into()],
         used_instead: None,
+        searched_directory: None,
         platform: Platform::StaticPods,
         manifest: Some("/etc/kubernetes/manifests/etcd.yaml".into()),
         is_supervised: false,
