@@ -4,6 +4,7 @@
 
 pub mod bucket;
 mod credentials;
+pub mod key_file;
 pub mod mark;
 pub mod ownership;
 pub mod probe;
@@ -31,7 +32,7 @@ use lifeboat_storage::{
 };
 
 use self::bucket::{BucketKeys, LocationBucket};
-pub use self::credentials::{credentials_of, parse_keys};
+pub use self::credentials::credentials_of;
 
 /// Longest wait for the API server.
 const API_DEADLINE: Duration = Duration::from_secs(15);

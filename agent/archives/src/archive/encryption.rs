@@ -9,6 +9,7 @@ use std::io::{self, Read, Write};
 
 use age::stream::{StreamReader, StreamWriter};
 use age::{pq, x25519};
+use lifeboat_cli::input::{is_invisible, is_pasted_decoration, is_smart_quote};
 use lifeboat_crds::location::EncryptionSpec;
 use lifeboat_master::host::encoding::decode_text;
 use zeroize::Zeroizing;
@@ -198,8 +199,10 @@ pub fn parse_identities(text: &str) -> Result<AgeIdentities, AgeIdentityError> {
     let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim).enumerate();
     let mut identities = AgeIdentities::default();
     for (number, line) in lines {
-        let plain: String = line.split_whitespace().collect::<String>().to_ascii_uppercase();
-        if plain.is_empty() || plain.starts_with('#') || line.to_ascii_lowercase().starts_with(PUBLIC_KEY) {
+        let is_noise = |c: char| c.is_whitespace() || is_invisible(c) || is_smart_quote(c) || "\"'`".contains(c);
+        let mut plain = Zeroizing::new(String::with_capacity(line.len()));
+        plain.extend(line.chars().filter(|c| !is_noise(*c)).map(|c| c.to_ascii_uppercase()));
+        if plain.is_empty() || plain.starts_with('#') || plain.starts_with("PUBLICKEY:") || is_pasted_decoration(line) {
             continue;
         }
         if let Ok(key) = plain.parse() {

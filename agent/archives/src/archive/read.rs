@@ -52,7 +52,7 @@ pub enum ArchiveReadError {
     /// It is encrypted, and there is no key, or no right one.
     #[error(
         "the backup is encrypted to {recipients}, and {have}: pass the age identity (private key) of one of these \
-         recipients with --identity. To decrypt it without Lifeboat, download the archive with any S3 client, then run \
+         recipients with --identity. To decrypt it without Lifeboat, copy the archive out of the location, then run \
          `age --decrypt -i KEY | zstd -d`"
     )]
     Encrypted {
@@ -259,14 +259,11 @@ fn compare(facts: &CheckedSnapshot, described: &ManifestSnapshot) -> Result<(), 
     }
     let ContentCheck::Verified(database) = content else { return Ok(()) };
     let hash = database.content_hash.to_string();
-    if described.content_hash.as_ref().is_some_and(|expected| *expected != hash) {
-        return Err(format!("its content hash is {hash}, but manifest.json specifies {:?}", described.content_hash));
+    if let Some(expected) = described.content_hash.as_ref().filter(|expected| **expected != hash) {
+        return Err(format!("its content hash is {hash}, but manifest.json specifies {expected}"));
     }
-    if described.revision.is_some_and(|expected| expected != database.revision) {
-        return Err(format!(
-            "its revision is {}, but manifest.json specifies {:?}",
-            database.revision, described.revision
-        ));
+    if let Some(expected) = described.revision.filter(|expected| *expected != database.revision) {
+        return Err(format!("its revision is {}, but manifest.json specifies {expected}", database.revision));
     }
     Ok(())
 }

@@ -1,16 +1,25 @@
 //! Objects of Kubernetes in a file, as people write, export and save them: one or many, as YAML or JSON, as documents
 //! or in a List. Pure.
 
+use lifeboat_cli::input::{find_paste_error, is_invisible};
 use lifeboat_master::host::encoding::decode_utf16;
+use lifeboat_master::host::yaml::yaml_documents;
 use serde::Deserialize;
 use serde_norway::Value;
+use zeroize::Zeroizing;
 
 /// Every object of a file, in its order.
-pub fn parse_objects(bytes: &[u8]) -> Result<Vec<Value>, String> {
-    let text = decode_text(bytes)?;
+pub fn parse_objects(text: &str) -> Result<Vec<Value>, String> {
+    // To YAML a non-breaking space is a letter, so the line would silently become another key.
+    if let Some(at) = text.lines().position(|line| !indent_of(line).is_ascii()) {
+        return Err(format!(
+            "line {} is indented with non-breaking spaces, as copied from a web page: YAML needs plain spaces",
+            at + 1
+        ));
+    }
     let mut objects = Vec::new();
-    for document in serde_norway::Deserializer::from_str(&text) {
-        let mut document = Value::deserialize(document).map_err(|error| words_of(&error, &text))?;
+    for document in yaml_documents(text).map_err(|error| error.to_string())? {
+        let mut document = Value::deserialize(document).map_err(|error| words_of(&error, text))?;
         document.apply_merge().map_err(|error| error.to_string())?;
         flatten(document, &mut objects);
     }
@@ -52,26 +61,26 @@ fn flatten(mut object: Value, objects: &mut Vec<Value>) {
 
 /// The text of a file: UTF-8, or the UTF-16 of `kubectl … > FILE` in Windows' shell, without the marks of either.
 /// Lines of blanks are empty to people.
-pub fn decode_text(bytes: &[u8]) -> Result<String, String> {
-    let text = match decode_utf16(bytes) {
+pub fn decode_text(bytes: &[u8]) -> Result<Zeroizing<String>, String> {
+    let text = Zeroizing::new(match decode_utf16(bytes) {
         Some(text) => text.ok_or("it is neither UTF-8 nor UTF-16")?,
         None => std::str::from_utf8(bytes).map(str::to_owned).map_err(|error| {
             let before = bytes.get(..error.valid_up_to()).unwrap_or_default();
             let line = before.iter().filter(|&&byte| byte == b'\n').count() + 1;
             format!("line {line} is not UTF-8: save the file as UTF-8")
         })?,
-    };
-    let mut plain = String::with_capacity(text.len());
-    for (at, line) in text.split_inclusive('\n').enumerate() {
+    });
+    if text.contains('\0') {
+        return Err(
+            "it contains zero bytes, so it is a binary file or UTF-16 without a byte order mark: check that you \
+                    specified the right file, and save it as UTF-8"
+                .to_owned(),
+        );
+    }
+    let mut plain = Zeroizing::new(String::with_capacity(text.len()));
+    for line in text.split_inclusive('\n') {
         let line = line.trim_start_matches('\u{feff}');
-        // To YAML it is a letter, and whatever stands behind it a name of its own.
-        if indent_of(line).contains(|blank: char| !blank.is_ascii()) {
-            return Err(format!(
-                "line {} is indented with non-breaking spaces, as copied from a web page: YAML needs plain spaces",
-                at + 1
-            ));
-        }
-        plain.push_str(if line.trim().is_empty() { "\n" } else { line });
+        plain.push_str(if line.chars().all(|c| c.is_whitespace() || is_invisible(c)) { "\n" } else { line });
     }
     Ok(plain)
 }
@@ -87,7 +96,7 @@ fn words_of(error: &serde_norway::Error, text: &str) -> String {
         Some(found) if indent_of(found).contains('\t') => {
             format!("line {line} is indented with a tab: YAML needs spaces")
         }
-        Some(_) | None => error.to_string(),
+        Some(_) | None => find_paste_error(text).unwrap_or_else(|| error.to_string()),
     }
 }
 
@@ -96,7 +105,11 @@ mod tests {
     use super::*;
 
     fn kinds(bytes: &[u8]) -> Vec<String> {
-        parse_objects(bytes).unwrap().iter().map(|object| kind_of(object).unwrap_or("-").to_owned()).collect()
+        parse_objects(&decode_text(bytes).unwrap())
+            .unwrap()
+            .iter()
+            .map(|object| kind_of(object).unwrap_or("-").to_owned())
+            .collect()
     }
 
     #[test]
@@ -128,9 +141,11 @@ mod tests {
                 "line 3 is indented with non-breaking spaces",
             ),
             (b"# B\xfcro\nkind: A\n", "line 1 is not UTF-8"),
+            (b"k\0i\0", "zero bytes"),
+            (b"```yaml\nkind: A\n```\n", "line 1 is a Markdown code fence"),
             (b"kind: [A\n", "line 2"),
         ] {
-            let error = parse_objects(text).unwrap_err();
+            let error = decode_text(text).and_then(|text| parse_objects(&text)).unwrap_err();
             assert!(error.contains(expected), "{error}");
         }
     }

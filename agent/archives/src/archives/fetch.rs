@@ -3,9 +3,11 @@
 
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use lifeboat_cli::input::{MAX_INPUT_BYTES, read_input};
+use lifeboat_cli::progress::{ProgressMoment, ProgressPrinter, bar};
 use lifeboat_crds::manifest::Manifest;
 use lifeboat_master::host::dated_name::insert_time;
 use lifeboat_snapshot::CheckedSnapshot;
@@ -48,7 +50,8 @@ pub enum FetchError {
 /// Reads a file of private keys; nothing where none is named.
 pub fn read_identities(path: Option<&Path>) -> Result<Option<Arc<AgeIdentities>>, FetchError> {
     let Some(path) = path else { return Ok(None) };
-    let bytes = std::fs::read(path).map_err(|source| FetchError::IdentityFile { path: path.to_owned(), source })?;
+    let bytes = read_input(path, MAX_INPUT_BYTES)
+        .map_err(|source| FetchError::IdentityFile { path: path.to_owned(), source })?;
     match parse_identity_file(&bytes) {
         Ok(identities) => Ok(Some(Arc::new(identities))),
         Err(source) => Err(FetchError::Identity { path: path.to_owned(), source }),
@@ -129,33 +132,32 @@ pub async fn prove_archive(
     Ok(facts)
 }
 
-/// Progress on a terminal, until dropped.
-struct ProgressDisplay(Option<tokio::task::JoinHandle<()>>);
+/// Shows progress on a terminal until it is dropped.
+struct ProgressDisplay(Arc<Mutex<Option<ProgressPrinter>>>);
 
 impl ProgressDisplay {
     fn start(progress: Arc<TaskProgress>) -> Self {
-        if !std::io::stderr().is_terminal() {
-            return Self(None);
-        }
-        Self(Some(tokio::spawn(async move {
-            use std::io::Write;
+        let printer = Arc::new(Mutex::new(std::io::stderr().is_terminal().then(ProgressPrinter::new)));
+        let shared = Arc::clone(&printer);
+        tokio::spawn(async move {
             loop {
                 tokio::time::sleep(SHOW_EVERY).await;
+                let Ok(mut printer) = shared.lock() else { return };
+                let Some(printer) = printer.as_mut() else { return };
                 if let Some((done, total)) = progress.bytes() {
-                    let percent = done.saturating_mul(100) / total.max(1);
-                    let _ = write!(std::io::stderr(), "\r{percent:3} % of {} MiB", total >> 20);
+                    let figures = bar(i64::try_from(done).ok(), i64::try_from(total).ok());
+                    printer.show(&ProgressMoment { stage: format!("of {} MiB", total >> 20), figures });
                 }
             }
-        })))
+        });
+        Self(printer)
     }
 }
 
 impl Drop for ProgressDisplay {
     fn drop(&mut self) {
-        use std::io::Write;
-        if let Some(task) = &self.0 {
-            task.abort();
-            let _ = write!(std::io::stderr(), "\r{:30}\r", "");
+        if let Some(mut printer) = self.0.lock().ok().and_then(|mut printer| printer.take()) {
+            printer.clear();
         }
     }
 }
@@ -189,6 +191,18 @@ mod tests {
         let target =
             FetchTarget::new(Path::new(OsStr::from_bytes(b"/gr\xf6\xdfe-{time}.db")), &fetched_manifest()).unwrap();
         assert_eq!(target.path().as_os_str().as_bytes(), b"/gr\xf6\xdfe-20261124-020304.db");
+    }
+
+    #[test]
+    fn an_identity_may_be_pasted_but_not_endless() {
+        use age::secrecy::ExposeSecret;
+        #[allow(deprecated, reason = "users have X25519 keys")]
+        let key = age::x25519::Identity::generate().to_string();
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let text = format!("```console\r\n$ cat key.txt\r\n“{}”\u{200b}\u{a0}\r\n```\r\n", key.expose_secret());
+        std::fs::write(&file, text).unwrap();
+        assert!(read_identities(Some(file.path())).is_ok());
+        assert!(matches!(read_identities(Some(Path::new("/dev/zero"))), Err(FetchError::IdentityFile { .. })));
     }
 
     #[tokio::test]

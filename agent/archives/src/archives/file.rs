@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
+use lifeboat_cli::input::{MAX_INPUT_BYTES, find_paste_error, is_invisible, is_smart_quote, read_input};
 use lifeboat_crds::reference::{KeySelector, ObjectName};
 use lifeboat_crds::{EtcdBackupLocation, EtcdBackupLocationSpec};
 use lifeboat_storage::{AzureKeys, DirectoryStore, GcsKey, ObjectStore, S3Credentials, StoreError};
@@ -17,7 +18,8 @@ use zeroize::Zeroizing;
 
 use super::documents::{decode_text, kind_of, name_of, namespace_of, parse_objects};
 use crate::location::bucket::{BucketKeys, LocationBucket};
-use crate::location::{LocationError, StoreAccess, certificates_of, parse_keys};
+use crate::location::key_file::{KeyFileError, assignments, parse_keys};
+use crate::location::{LocationError, StoreAccess, certificates_of};
 
 /// Keys of the store from the environment.
 #[derive(clap::Args)]
@@ -105,12 +107,21 @@ impl StoreKeyArguments {
 
 /// The keys in a file, as the store's own tools have it.
 fn read_keys(bucket: LocationBucket<'_>, path: &Path) -> Result<BucketKeys, LocationFileError> {
-    let text = Zeroizing::new(read(path)?);
+    let text = read(path)?;
     let unfit = |error: StoreError| LocationFileError::Keys { path: path.to_owned(), words: error.to_string() };
     match bucket {
         LocationBucket::S3(_) => parse_credentials(path, &text).map(BucketKeys::S3),
-        LocationBucket::Azure(_) => AzureKeys::parse(&text).map(BucketKeys::Azure).map_err(unfit),
-        LocationBucket::Gcs(_) => GcsKey::parse(&text).map(BucketKeys::Gcs).map_err(unfit),
+        LocationBucket::Azure(_) => {
+            let entries: Vec<(String, String)> = assignments(&text).collect();
+            let entries = entries.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+            AzureKeys::read(entries).map(BucketKeys::Azure).map_err(unfit)
+        }
+        LocationBucket::Gcs(_) => {
+            GcsKey::parse(&text).map(BucketKeys::Gcs).map_err(|error| match find_paste_error(&text) {
+                Some(words) => LocationFileError::Keys { path: path.to_owned(), words },
+                None => unfit(error),
+            })
+        }
     }
 }
 
@@ -217,6 +228,8 @@ pub struct LocationFile {
 }
 
 const KIND: &str = "EtcdBackupLocation";
+/// A location file may be the export of a whole namespace.
+const MAX_LOCATION_BYTES: u64 = 4 << 20;
 
 impl LocationFile {
     /// Reads a file that describes one location. Blocking, a few small files.
@@ -226,8 +239,11 @@ impl LocationFile {
 
     /// The same, of several the one of that name.
     pub fn read_named(path: &Path, wanted: Option<&str>) -> Result<Self, LocationFileError> {
-        let objects = read_objects(path)?;
-        let locations = locations_in(path, &objects)?;
+        parse_with(path, &read_location(path)?, |objects| Self::select(path, objects, wanted))
+    }
+
+    fn select(path: &Path, objects: &[Value], wanted: Option<&str>) -> Result<Self, LocationFileError> {
+        let locations = locations_in(path, objects)?;
         let names = || {
             let names: Vec<&str> = locations.iter().map(|location| name_of(location).unwrap_or("(no name)")).collect();
             names.join(", ")
@@ -235,7 +251,7 @@ impl LocationFile {
         let meant: Vec<&Value> =
             locations.iter().copied().filter(|found| wanted.is_none() || name_of(found) == wanted).collect();
         match (meant.as_slice(), wanted) {
-            ([only], _) => Self::of(path, only, &objects),
+            ([only], _) => Self::of(path, only, objects),
             ([], Some(wanted)) => {
                 Err(LocationFileError::NoSuchName { path: path.to_owned(), wanted: wanted.to_owned(), names: names() })
             }
@@ -249,8 +265,14 @@ impl LocationFile {
 
     /// Reads every location that a file describes.
     pub fn read_all(path: &Path) -> Result<Vec<Self>, LocationFileError> {
-        let objects = read_objects(path)?;
-        locations_in(path, &objects)?.into_iter().map(|location| Self::of(path, location, &objects)).collect()
+        Self::parse_all(path, &read_location(path)?)
+    }
+
+    /// Like [`Self::read_all`], for the content of a file. Reads no files.
+    pub fn parse_all(path: &Path, content: &[u8]) -> Result<Vec<Self>, LocationFileError> {
+        parse_with(path, content, |objects| {
+            locations_in(path, objects)?.into_iter().map(|location| Self::of(path, location, objects)).collect()
+        })
     }
 
     fn of(path: &Path, location: &Value, objects: &[Value]) -> Result<Self, LocationFileError> {
@@ -258,12 +280,15 @@ impl LocationFile {
         let name = name_of(location).map(str::to_owned);
         let mut spec = location.get("spec").cloned().ok_or_else(|| wrong("it has no spec".to_owned()))?;
         remove_nulls(&mut spec);
-        let beside = |file: String| path.parent().unwrap_or(Path::new("")).join(file);
+        let beside = |file: String| resolve_beside(path, &file);
         let mut take_of_bucket =
             |field: &str| ["s3", "azure", "gcs"].iter().find_map(|kind| take(&mut spec, kind, field)).map(beside);
         let credentials_file = take_of_bucket("credentialsFile");
         let ca_bundle_file = take_of_bucket("caBundleFile");
         let directory = take(&mut spec, "directory", "path").map(beside);
+        if let Some(field) = ["s3", "azure", "gcs"].iter().find_map(|kind| find_pasted_value(kind, spec.get(kind)?)) {
+            return Err(wrong(format!("spec.{field} contains an invisible character or a typographic quotation mark")));
+        }
         let mut unknown = Vec::new();
         let spec: EtcdBackupLocationSpec =
             serde_ignored::deserialize(spec, |field| unknown.push(format!("spec.{field}").replace(".?", "")))
@@ -305,6 +330,12 @@ impl LocationFile {
         let directory = directory.map(|place| ("spec.directory.subPath".to_owned(), place.sub_path.as_str()));
         let (field, value) = bucket.or(directory)?;
         let path = self.path.display();
+        if value.trim().contains(is_pasted_character) {
+            return Some(format!(
+                "{field} of {path} is {value:?}, which contains an invisible character or a typographic quotation \
+                 mark: if that is not intended, type the value again"
+            ));
+        }
         (value.trim() != value).then(|| {
             format!(
                 "{field} of {path} is {value:?}, which starts or ends with whitespace: change it to {:?}",
@@ -388,7 +419,7 @@ impl LocationFile {
     pub fn ca(&self) -> Result<Option<String>, LocationFileError> {
         let needing = LocationBucket::of(&self.spec).filter(|bucket| bucket.ca_bundle_ref().is_some());
         match (&self.ca_bundle_file, &self.config_map) {
-            (Some(path), _) => read(path).map(Some),
+            (Some(path), _) => read(path).map(|text| Some(text.as_str().to_owned())),
             (None, Some(ca)) => Ok(Some(ca.clone())),
             (None, None) => match needing {
                 Some(bucket) => Err(LocationFileError::NoCa { path: self.path.clone(), field: bucket.field() }),
@@ -460,7 +491,7 @@ pub fn portable_files(
     Ok(files)
 }
 
-fn read_objects(path: &Path) -> Result<Vec<Value>, LocationFileError> {
+fn read_location(path: &Path) -> Result<Zeroizing<Vec<u8>>, LocationFileError> {
     let wrong = |words: String| LocationFileError::NotALocation { path: path.to_owned(), words };
     let example = if path.is_dir() {
         Some(format!("directory: {{mount: nfs, path: {}}}", path.display()))
@@ -472,9 +503,45 @@ fn read_objects(path: &Path) -> Result<Vec<Value>, LocationFileError> {
             "create a location file that contains `spec: {{{example}}}`, and pass the path of that file"
         )));
     }
-    let bytes =
-        std::fs::read(path).map_err(|source| LocationFileError::Unreadable { path: path.to_owned(), source })?;
-    parse_objects(&bytes).map_err(wrong)
+    read_input(path, MAX_LOCATION_BYTES)
+        .map_err(|source| LocationFileError::Unreadable { path: path.to_owned(), source })
+}
+
+/// Gives the objects of a file to `select`. If it fails on a file that was damaged by copying, reports the damage.
+fn parse_with<T>(
+    path: &Path,
+    content: &[u8],
+    select: impl FnOnce(&[Value]) -> Result<T, LocationFileError>,
+) -> Result<T, LocationFileError> {
+    let wrong = |words: String| LocationFileError::NotALocation { path: path.to_owned(), words };
+    let text = decode_text(content).map_err(wrong)?;
+    select(&parse_objects(&text).map_err(wrong)?).map_err(|error| match error {
+        LocationFileError::NotALocation { words, .. } => wrong(find_paste_error(&text).unwrap_or(words)),
+        other => other,
+    })
+}
+
+/// The path of a file that a location file names. No shell has expanded a leading `~`.
+fn resolve_beside(location: &Path, file: &str) -> PathBuf {
+    let beside = location.parent().unwrap_or(Path::new("")).join(file);
+    match file.strip_prefix("~/").zip(std::env::home_dir()) {
+        Some((rest, home)) if !beside.exists() => home.join(rest),
+        Some(_) | None => beside,
+    }
+}
+
+fn is_pasted_character(character: char) -> bool {
+    is_invisible(character) || is_smart_quote(character) || (character.is_whitespace() && !character.is_ascii())
+}
+
+/// The first field whose value was damaged by copying. Backups may exist under such a prefix, so that only gets a
+/// warning.
+fn find_pasted_value(name: &str, value: &Value) -> Option<String> {
+    if let Some(text) = value.as_str() {
+        return (name != "prefix" && text.contains(is_pasted_character)).then(|| name.to_owned());
+    }
+    let field = value.as_mapping()?.iter().find_map(|(key, value)| find_pasted_value(key.as_str()?, value))?;
+    Some(format!("{name}.{field}"))
 }
 
 /// The locations among what a file holds, at least one; people leave the kind out.
@@ -504,7 +571,13 @@ fn find<K: DeserializeOwned>(objects: &[Value], location: &Value, kind: &str, na
         return Err(format!("{kind} {name:?} in it is encrypted: decrypt the file first with `sops --decrypt`"));
     }
     let read = serde_norway::from_value(found.clone());
-    read.map(Some).map_err(|error| format!("{kind} {name:?} in it cannot be read: {error}"))
+    // The parser's message would quote the value, which may be a key.
+    read.map(Some).map_err(|_| {
+        format!(
+            "{kind} {name:?} in it is invalid: write each entry as `name: value` with a space after the colon, put \
+             numbers in quotes, and encode the values of a Secret's `data` in base64"
+        )
+    })
 }
 
 /// Takes out what is said to be nothing, as an API server does: what has a default gets that.
@@ -515,9 +588,9 @@ fn remove_nulls(value: &mut Value) {
     }
 }
 
-fn read(path: &Path) -> Result<String, LocationFileError> {
+fn read(path: &Path) -> Result<Zeroizing<String>, LocationFileError> {
     let unreadable = |source| LocationFileError::Unreadable { path: path.to_owned(), source };
-    let bytes = std::fs::read(path).map_err(unreadable)?;
+    let bytes = read_input(path, MAX_INPUT_BYTES).map_err(unreadable)?;
     decode_text(&bytes).map_err(|words| unreadable(io::Error::other(words)))
 }
 
@@ -529,285 +602,11 @@ fn take(spec: &mut Value, part: &str, field: &str) -> Option<String> {
 
 /// Keys in a file, by whichever tool it was written.
 fn parse_credentials(path: &Path, text: &str) -> Result<S3Credentials, LocationFileError> {
-    parse_keys(text).map_err(|key| LocationFileError::NoKey { path: path.to_owned(), key })
+    parse_keys(text).map_err(|error| match error {
+        KeyFileError::Missing(key) => LocationFileError::NoKey { path: path.to_owned(), key },
+        other => LocationFileError::Keys { path: path.to_owned(), words: other.to_string() },
+    })
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn written(text: &str) -> (tempfile::TempDir, PathBuf) {
-        let dir = tempfile::tempdir().unwrap();
-        let path = dir.path().join("location.yaml");
-        std::fs::write(&path, text).unwrap();
-        (dir, path)
-    }
-
-    const NO_KEYS: StoreKeyArguments = StoreKeyArguments::none();
-
-    #[test]
-    fn a_place_is_the_same_whatever_it_is_called_and_opened_with() {
-        let read = |text: &str| {
-            let (_dir, path) = written(text);
-            LocationFile::read(&path).unwrap()
-        };
-        let bucket = read("metadata: {name: a}\nspec: {s3: {bucket: backups, prefix: prod}}");
-        assert!(bucket.is_same_place(&read("spec: {s3: {bucket: backups, prefix: prod, credentialsFile: keys}}")));
-        assert!(!bucket.is_same_place(&read("spec: {s3: {bucket: backups, prefix: test}}")));
-        let directory = read("spec: {directory: {mount: nfs, path: /srv/backups}}");
-        assert!(directory.is_same_place(&read("spec: {directory: {mount: usb, path: /srv/backups}}")));
-        assert!(!directory.is_same_place(&bucket));
-        assert!(!directory.is_same_place(&read("spec: {directory: {mount: nfs, path: /srv/other}}")));
-    }
-
-    #[tokio::test]
-    async fn a_portable_copy_opens_the_same_store_with_nothing_beside_it() {
-        let text = "metadata: {name: offsite}\nspec: {s3: {bucket: etcd-backups, prefix: prod, endpoint: \
-                    'https://s3.example', credentialsSecretRef: {name: s}}}";
-        let (_dir, path) = written(text);
-        let from_environment = StoreKeyArguments {
-            aws_access_key_id: Some("a".into()),
-            aws_secret_access_key: Some("b".into()),
-            aws_session_token: Some("c".into()),
-            ..StoreKeyArguments::none()
-        };
-        let copy = tempfile::tempdir().unwrap();
-        for (name, text) in LocationFile::read(&path).unwrap().portable_files(&from_environment).unwrap() {
-            std::fs::write(copy.path().join(name), text.as_bytes()).unwrap();
-        }
-        let read = LocationFile::read(&copy.path().join("location.yaml")).unwrap();
-        assert_eq!(read.location().metadata.name.as_deref(), Some("offsite"));
-        assert_eq!(read.open(&NO_KEYS).await.unwrap().describe(), "s3://etcd-backups/prod");
-        let keys = std::fs::read_to_string(copy.path().join("keys")).unwrap();
-        assert_eq!(keys, "AWS_ACCESS_KEY_ID=a\nAWS_SECRET_ACCESS_KEY=b\nAWS_SESSION_TOKEN=c\n");
-    }
-
-    #[tokio::test]
-    async fn the_object_from_git_becomes_a_store_with_files_in_place_of_secrets() {
-        let text = "apiVersion: etcd.lifeboat.dev/v1alpha1\nkind: EtcdBackupLocation\nmetadata: {name: \
-                    offsite}\nspec:\n  s3: {bucket: etcd-backups, prefix: prod, endpoint: 'https://s3.example', \
-                    credentialsSecretRef: {name: s}, credentialsFile: keys}\n";
-        let (dir, path) = written(text);
-        std::fs::write(dir.path().join("keys"), "# mine\nexport AWS_ACCESS_KEY_ID=a\nAWS_SECRET_ACCESS_KEY=\"b\"\n")
-            .unwrap();
-        let store = LocationFile::read(&path).unwrap().open(&NO_KEYS).await.unwrap();
-        assert_eq!(store.describe(), "s3://etcd-backups/prod");
-        std::fs::write(dir.path().join("keys"), "AWS_ACCESS_KEY_ID=a\n").unwrap();
-        let error = LocationFile::read(&path).unwrap().open(&NO_KEYS).await.unwrap_err();
-        assert!(error.to_string().contains("AWS_SECRET_ACCESS_KEY"), "{error}");
-    }
-
-    /// As an executor of a restore finds them on its host.
-    #[tokio::test]
-    async fn portable_copies_of_clouds_open_the_same_store() {
-        let google = concat!(
-            r#"{"type": "external_account", "audience": "a", "subject_token_type": "t", "token_url": "#,
-            r#""https://sts.example", "credential_source": {"file": "/nowhere"}}"#
-        );
-        for (spec, keys, place) in [
-            (
-                "azure: {account: backups, container: etcd, credentialsFile: mine, credentialsSecretRef: {name: s}}",
-                "AZURE_STORAGE_KEY=aHVzaA==\n",
-                "https://backups.blob.core.windows.net/etcd",
-            ),
-            ("gcs: {bucket: etcd-backups, prefix: prod, credentialsFile: mine}", google, "gs://etcd-backups/prod"),
-        ] {
-            let (dir, path) = written(&format!("metadata: {{name: offsite}}\nspec: {{{spec}}}"));
-            assert!(LocationFile::read(&path).unwrap().portable_files(&NO_KEYS).is_err(), "the file is looked at");
-            std::fs::write(dir.path().join("mine"), keys).unwrap();
-            let copy = tempfile::tempdir().unwrap();
-            for (name, text) in LocationFile::read(&path).unwrap().portable_files(&NO_KEYS).unwrap() {
-                std::fs::write(copy.path().join(name), text.as_bytes()).unwrap();
-            }
-            let read = LocationFile::read(&copy.path().join("location.yaml")).unwrap();
-            assert_eq!(read.open(&NO_KEYS).await.unwrap().describe(), place);
-        }
-        let (_dir, path) = written("spec: {azure: {container: etcd, credentialsSecretRef: {name: s}}}");
-        let error = LocationFile::read(&path).unwrap().open(&NO_KEYS).await.unwrap_err();
-        assert!(error.to_string().contains("spec.azure.credentialsFile") && error.exit_code() == 4, "{error}");
-    }
-
-    #[test]
-    fn keys_are_read_as_people_have_them() {
-        let own = "aws_access_key_id = a\naws_secret_access_key = b\n";
-        for (text, is_read) in [
-            ("\u{feff}AWS_ACCESS_KEY_ID=a\r\nAWS_SECRET_ACCESS_KEY=b\r\n".to_owned(), true),
-            (format!("[default]\n{own}"), true),
-            (format!("# mine\n[prod]\n{own}"), true),
-            (format!("[test]\naws_access_key_id = x\n\n[default]\n{own}[other]\naws_access_key_id = y\n"), true),
-            (format!("[test]\n{own}[prod]\n{own}"), false),
-        ] {
-            let (_dir, path) = written(&text);
-            let read = read(&path).and_then(|text| parse_credentials(&path, &text));
-            let keys = read.map(|keys| (keys.access_key_id, keys.secret_access_key));
-            assert_eq!(keys.ok(), is_read.then(|| ("a".to_owned(), "b".to_owned())), "{text}");
-        }
-    }
-
-    #[tokio::test]
-    async fn a_secret_cannot_be_read_and_the_way_out_is_told() {
-        let (_dir, path) = written(
-            "spec: {s3: {bucket: etcd-backups, endpoint: 'https://s3.example', credentialsSecretRef: {name: s}}}",
-        );
-        let error = LocationFile::read(&path).unwrap().open(&NO_KEYS).await.unwrap_err();
-        assert!(error.to_string().contains("credentialsFile") && error.exit_code() == 4, "{error}");
-    }
-
-    /// As `kubectl get etcdbl -o yaml` writes it.
-    #[tokio::test]
-    async fn a_ca_in_a_configmap_cannot_be_read_and_the_way_out_is_told() {
-        let s3 = "bucket: etcd-backups, endpoint: 'https://s3.example', caBundleRef: {name: ca, key: ca.crt}";
-        let (dir, path) = written(&format!("spec: {{s3: {{{s3}}}}}"));
-        let error = LocationFile::read(&path).unwrap().open(&NO_KEYS).await.unwrap_err();
-        assert!(error.to_string().contains("spec.s3.caBundleFile") && error.exit_code() == 4, "{error}");
-        assert!(LocationFile::read(&path).unwrap().portable_files(&NO_KEYS).is_err());
-        std::fs::write(dir.path().join("ca.pem"), "none").unwrap();
-        std::fs::write(&path, format!("spec: {{s3: {{{s3}, caBundleFile: ca.pem}}}}")).unwrap();
-        let error = LocationFile::read(&path).unwrap().open(&NO_KEYS).await.unwrap_err().to_string();
-        assert!(!error.contains("ConfigMap"), "the file is looked at: {error}");
-    }
-
-    #[test]
-    fn a_field_that_no_location_has_is_refused() {
-        for (text, field) in [
-            ("spec: {s3: {bucket: etcd-backups, prefx: demo}}", "spec.s3.prefx"),
-            ("spec: {s3: {bucket: etcd-backups}, acessMode: ReadOnly}", "spec.acessMode"),
-            ("spec: {directory: {mount: nfs, path: /x, subpath: y}}", "spec.directory.subpath"),
-        ] {
-            let (_dir, path) = written(text);
-            let error = LocationFile::read(&path).unwrap_err().to_string();
-            assert!(error.contains(&format!("unknown field {field}")), "{error}");
-        }
-        // What the API server adds is no typo.
-        let (_dir, path) = written(
-            "apiVersion: etcd.lifeboat.dev/v1alpha1\nkind: EtcdBackupLocation\nmetadata: {name: offsite, uid: u}\n\
-             spec: {accessMode: ReadWrite, s3: {bucket: etcd-backups, forcePathStyle: true}}\nstatus: {provider: S3}",
-        );
-        assert!(LocationFile::read(&path).is_ok());
-    }
-
-    #[tokio::test]
-    async fn a_directory_needs_its_place_on_this_machine() {
-        let (dir, path) = written("spec: {directory: {mount: nfs, subPath: etcd}}");
-        let error = LocationFile::read(&path).unwrap_err();
-        assert!(error.to_string().contains("spec.directory.path"), "{error}");
-        std::fs::write(&path, "spec: {directory: {mount: nfs, subPath: etcd, path: shelf}}").unwrap();
-        std::fs::create_dir(dir.path().join("shelf")).unwrap();
-        assert!(LocationFile::read(&path).unwrap().open(&NO_KEYS).await.is_ok());
-        std::fs::remove_dir(dir.path().join("shelf")).unwrap();
-        let error = LocationFile::read(&path).unwrap().open(&NO_KEYS).await.unwrap_err();
-        assert!(error.to_string().contains("check that it is mounted") && error.exit_code() == 4, "{error}");
-    }
-
-    #[test]
-    fn a_list_as_kubectl_writes_it_is_read() {
-        let (_dir, path) = written(
-            "kind: List\nitems: [{kind: Secret}, {kind: EtcdBackupLocation, spec: {s3: {bucket: etcd-backups}}}]",
-        );
-        assert!(LocationFile::read(&path).is_ok());
-    }
-
-    #[test]
-    fn of_several_locations_one_is_to_be_named() {
-        let item = |name: &str| {
-            format!("{{kind: EtcdBackupLocation, metadata: {{name: {name}}}, spec: {{s3: {{bucket: {name}}}}}}}")
-        };
-        let (_dir, path) = written(&format!("kind: List\nitems: [{}, {}]", item("offsite"), item("onsite")));
-        let error = LocationFile::read(&path).unwrap_err();
-        assert!(error.to_string().ends_with("pass --location-name with one of offsite, onsite"), "{error}");
-        assert_eq!(crate::archives::ArchiveError::from(error).exit_code(), 4);
-        assert_eq!(LocationFile::read_named(&path, Some("onsite")).unwrap().name(), "onsite");
-        let error = LocationFile::read_named(&path, Some("nosuch")).unwrap_err().to_string();
-        assert!(error.ends_with("no location named \"nosuch\"; locations in this file: offsite, onsite"), "{error}");
-        assert_eq!(LocationFile::read_all(&path).unwrap().len(), 2);
-    }
-
-    /// As the README has it, in one file with the schedule.
-    #[tokio::test]
-    async fn keys_and_ca_come_from_the_secret_and_the_configmap_of_the_same_file() {
-        let location = "kind: EtcdBackupLocation\nmetadata: {name: offsite}\nspec: {s3: {bucket: etcd-backups, \
-                        endpoint: 'https://s3.example', credentialsSecretRef: {name: offsite}, \
-                        caBundleRef: {name: ca, key: ca.crt}}}\n";
-        let others = "---\nkind: ConfigMap\nmetadata: {name: ca}\ndata: {ca.crt: PEM}\n---\n\
-                      kind: EtcdBackupSchedule\nspec: {}\n---\n";
-        for (data, is_whole) in [
-            ("stringData: {AWS_ACCESS_KEY_ID: a, AWS_SECRET_ACCESS_KEY: b}", true),
-            ("data: {AWS_ACCESS_KEY_ID: YQ==, AWS_SECRET_ACCESS_KEY: Yg==}", true),
-            // As the API server takes it.
-            ("data: {AWS_ACCESS_KEY_ID: eA==, AWS_SECRET_ACCESS_KEY: Yg==}\nstringData: {AWS_ACCESS_KEY_ID: a}", true),
-            // With the line breaks of `echo a | base64`.
-            ("data: {AWS_ACCESS_KEY_ID: YQo=, AWS_SECRET_ACCESS_KEY: Ygo=}", true),
-            // Velero's.
-            ("stringData: {cloud: \"[default]\\naws_access_key_id=a\\naws_secret_access_key=b\\n\"}", true),
-            ("stringData: {AWS_ACCESS_KEY_ID: a}", false),
-        ] {
-            let secret = format!("apiVersion: v1\nkind: Secret\nmetadata: {{name: offsite}}\n{data}\n");
-            let (_dir, path) = written(&format!("{location}{others}{secret}"));
-            let read = LocationFile::read(&path);
-            if !is_whole {
-                assert!(read.unwrap_err().to_string().contains("has no key AWS_SECRET_ACCESS_KEY"));
-                continue;
-            }
-            let files = read.unwrap().portable_files(&NO_KEYS).unwrap();
-            let text = |name: &str| files.iter().find(|(file, _)| *file == name).unwrap().1.to_string();
-            assert_eq!(text("keys"), "AWS_ACCESS_KEY_ID=a\nAWS_SECRET_ACCESS_KEY=b\n");
-            assert_eq!(text("ca.pem"), "PEM");
-        }
-    }
-
-    #[test]
-    fn what_a_template_left_empty_is_not_there() {
-        let (_dir, path) = written(
-            "kind: EtcdBackupLocation\nmetadata: {name: offsite}\nspec:\n  accessMode:\n  encryption: null\n  s3:\n    \
-             bucket: etcd-backups\n    prefix:\n    region: ~\n    forcePathStyle: null\n",
-        );
-        let location = LocationFile::read(&path).unwrap().location();
-        assert_eq!(location.spec.s3.unwrap().prefix, "");
-    }
-
-    /// Clusters' namespaces in one file, as Git has them.
-    #[test]
-    fn a_secret_is_that_of_the_locations_own_namespace() {
-        let secret = |namespace: &str, key: &str| {
-            format!(
-                "---\nkind: Secret\nmetadata: {{name: s{namespace}}}\nstringData: {{AWS_ACCESS_KEY_ID: {key}, \
-                 AWS_SECRET_ACCESS_KEY: b}}\n"
-            )
-        };
-        let location = "---\nkind: EtcdBackupLocation\nmetadata: {name: offsite, namespace: prod}\n\
-                        spec: {s3: {bucket: etcd-backups, credentialsSecretRef: {name: s}}}\n";
-        for (others, expected) in [
-            (secret(", namespace: prod", "a") + &secret(", namespace: test", "x"), "a"),
-            (secret("", "x") + &secret("", "a"), "a"),
-        ] {
-            let (_dir, path) = written(&format!("{others}{location}"));
-            let keys = LocationFile::read(&path).unwrap().secret.unwrap().to_text();
-            assert!(keys.contains(&format!("AWS_ACCESS_KEY_ID={expected}\n")), "{expected}");
-        }
-        let sealed = secret("", "ENC") + "sops: {version: 3.9.0}\n";
-        let (_dir, path) = written(&format!("{sealed}{location}"));
-        assert!(LocationFile::read(&path).unwrap_err().to_string().contains("sops --decrypt"));
-    }
-
-    #[test]
-    fn a_blank_that_nobody_sees_is_told_of() {
-        for (spec, doubt) in [
-            ("s3: {bucket: etcd-backups, prefix: 'demo '}", Some("change it to \"demo\"")),
-            ("directory: {mount: nfs, path: /x, subPath: ' demo'}", Some("spec.directory.subPath")),
-            ("s3: {bucket: etcd-backups, prefix: demo}", None),
-        ] {
-            let (_dir, path) = written(&format!("spec: {{{spec}}}"));
-            let words = LocationFile::read(&path).unwrap().whitespace_warning();
-            assert!(words.as_deref().unwrap_or("none").contains(doubt.unwrap_or("none")), "{words:?}");
-        }
-    }
-
-    #[test]
-    fn other_files_are_refused_with_words() {
-        for text in ["hello", "kind: Secret\nspec: {}", "spec: {}", "spec: {s3: {prefix: x}}"] {
-            let (_dir, path) = written(text);
-            let error = LocationFile::read(&path).unwrap_err().to_string();
-            assert!(error.contains("EtcdBackupLocation"), "{error}");
-        }
-    }
-}
+mod tests;

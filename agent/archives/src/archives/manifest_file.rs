@@ -4,9 +4,9 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use lifeboat_cli::input::read_regular_file;
 use lifeboat_crds::manifest::{Manifest, SealedManifest};
 use lifeboat_master::host::crashsafe::{FileWriteError, replace_file};
-use lifeboat_master::host::small_file::read_small;
 
 /// As a location takes them.
 const LARGEST: u64 = 1 << 20;
@@ -29,7 +29,7 @@ pub fn write_manifest_beside(file: &Path, manifest: &Manifest) -> Result<(), Fil
 pub fn read_manifest_beside(file: &Path, sha256: &[u8; 32]) -> Result<Option<Manifest>, String> {
     let path = path_of(file);
     let unread = |why: String| format!("{} was ignored: {why}", path.display());
-    let bytes = match read_small(&path, LARGEST) {
+    let bytes = match read_regular_file(&path, LARGEST) {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(unread(error.to_string())),

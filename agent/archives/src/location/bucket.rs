@@ -17,6 +17,7 @@ use lifeboat_storage::{
 use zeroize::Zeroizing;
 
 use super::credentials::entries_of;
+use super::key_file::quote_value;
 use super::spec_check::check_spec;
 use super::{LocationError, credentials_of, lock_of, s3_config};
 
@@ -46,7 +47,8 @@ impl BucketKeys {
     pub fn to_text(&self) -> Zeroizing<String> {
         Zeroizing::new(match self {
             Self::S3(S3Credentials { access_key_id, secret_access_key, session_token }) => {
-                let token = session_token.as_ref().map(|token| format!("AWS_SESSION_TOKEN={token}\n"));
+                let [access_key_id, secret_access_key] = [access_key_id, secret_access_key].map(|key| quote_value(key));
+                let token = session_token.as_ref().map(|token| format!("AWS_SESSION_TOKEN={}\n", quote_value(token)));
                 format!(
                     "AWS_ACCESS_KEY_ID={access_key_id}\nAWS_SECRET_ACCESS_KEY={secret_access_key}\n{}",
                     token.unwrap_or_default()

@@ -7,85 +7,18 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::Secret;
+use lifeboat_cli::input::{is_invisible, is_smart_quote};
 use lifeboat_storage::S3Credentials;
 
 use super::LocationError;
-
-const ACCESS_KEY_ID: &str = "AWS_ACCESS_KEY_ID";
-const SECRET_ACCESS_KEY: &str = "AWS_SECRET_ACCESS_KEY";
-const SESSION_TOKEN: &str = "AWS_SESSION_TOKEN";
-
-/// What a name stands for: one of the three above, if any.
-fn meaning_of(name: &str) -> Option<&'static str> {
-    let letters = name.chars().filter(char::is_ascii_alphanumeric);
-    let plain: String = letters.map(|letter| letter.to_ascii_uppercase()).collect();
-    let is_secret = plain.contains("SECRET");
-    if plain.ends_with("SESSIONTOKEN") {
-        Some(SESSION_TOKEN)
-    } else if is_secret && plain.ends_with("KEY") {
-        Some(SECRET_ACCESS_KEY)
-    } else if !is_secret && (plain.ends_with("ACCESSKEY") || plain.ends_with("ACCESSKEYID")) {
-        Some(ACCESS_KEY_ID)
-    } else {
-        None
-    }
-}
-
-/// The keys among named values; else which of them is missing. Of several names for one thing that of AWS counts.
-fn choose_keys(values: &BTreeMap<String, String>) -> Result<S3Credentials, &'static str> {
-    let value = |wanted: &'static str| {
-        let others = || values.iter().filter(|(name, _)| meaning_of(name) == Some(wanted)).map(|(_, value)| value);
-        // Two different ones tell nothing.
-        let only = || others().next().filter(|first| others().all(|other| other == *first));
-        values.get(wanted).or_else(only).map(|value| value.trim().to_owned())
-    };
-    Ok(S3Credentials {
-        access_key_id: value(ACCESS_KEY_ID).ok_or(ACCESS_KEY_ID)?,
-        secret_access_key: value(SECRET_ACCESS_KEY).ok_or(SECRET_ACCESS_KEY)?,
-        session_token: value(SESSION_TOKEN).filter(|token| !token.is_empty()),
-    })
-}
-
-/// The keys in a text of lines `name=value` or `name: value`: an env file, the file of AWS' tools, rclone's.
-pub fn parse_keys(text: &str) -> Result<S3Credentials, &'static str> {
-    if let Ok(values) = serde_json::from_str::<BTreeMap<String, serde_json::Value>>(text) {
-        let texts = values.into_iter().filter_map(|(name, value)| Some((name, value.as_str()?.to_owned())));
-        // Others stand deeper, each on a line of its own.
-        if let Ok(keys) = choose_keys(&texts.collect()) {
-            return Ok(keys);
-        }
-    }
-    let lines = profile_of(text).lines().map(|line| line.trim().trim_start_matches("export ").trim_start());
-    let pairs = lines.filter(|line| !line.starts_with(['#', ';'])).filter_map(|line| line.split_once(['=', ':']));
-    let values = pairs.map(|(name, value)| (name.trim().to_owned(), unquoted(value)));
-    choose_keys(&values.filter(|(_, value)| !value.is_empty()).collect())
-}
-
-fn unquoted(value: &str) -> String {
-    let value = value.trim();
-    // As in JSON, with a comma behind it.
-    let value = if value.starts_with('"') { value.trim_end_matches(',') } else { value };
-    value.trim_matches(['"', '\'']).to_owned()
-}
-
-/// The profile `default`, or the only one; none of several others. Everything, where there are no profiles.
-fn profile_of(text: &str) -> &str {
-    let profiles: Vec<&str> = text.split("\n[").collect();
-    match *profiles.as_slice() {
-        [only] => only,
-        [before, only] if !before.starts_with('[') => only,
-        ref several => {
-            let is_default = |profile: &&&str| profile.trim_start_matches('[').starts_with("default]");
-            several.iter().find(is_default).copied().unwrap_or_default()
-        }
-    }
-}
+use super::key_file::{choose_keys, parse_keys};
 
 /// A value without the byte order mark of an editor, and the quotes that `kubectl create secret --from-env-file` keeps.
 fn bare(value: &str) -> &str {
-    let value = value.trim_start_matches('\u{feff}').trim();
+    let value = value.trim_matches(|c: char| c.is_whitespace() || is_invisible(c));
     let within = |quote| value.strip_prefix(quote)?.strip_suffix(quote);
-    within('"').or_else(|| within('\'')).unwrap_or(value)
+    let typographic = || value.strip_prefix(is_smart_quote)?.strip_suffix(is_smart_quote);
+    within('"').or_else(|| within('\'')).or_else(typographic).unwrap_or(value)
 }
 
 /// What a Secret has; an API server lets `stringData` win.
