@@ -1,5 +1,6 @@
 //! The connection to the API server: by the pod's service account, or by a kubeconfig.
 
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -7,6 +8,7 @@ use axum::http::header::USER_AGENT;
 use axum::http::{HeaderName, HeaderValue};
 use kube::config::{InferConfigError, KubeConfigOptions, Kubeconfig, KubeconfigError};
 use kube::{Client, Config};
+use lifeboat_cli::input::{MAX_KUBECONFIG_BYTES, check_input};
 
 /// Longest wait for a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -25,6 +27,9 @@ pub enum ConnectionError {
         /// What is wrong with it.
         source: KubeconfigError,
     },
+    /// The file is too large for a kubeconfig, or is a snapshot.
+    #[error("cannot read kubeconfig {path}: {source}", path = .path.display())]
+    WrongFile { path: PathBuf, source: std::io::Error },
     /// There is neither a service account nor a kubeconfig.
     #[error("cannot find the API server: run in a pod with a service account, or set --kubeconfig ({0})")]
     NoConfig(#[from] InferConfigError),
@@ -50,6 +55,18 @@ pub async fn connect(kubeconfig: Option<&Path>, program: &str) -> Result<(Client
 
 /// Where the API server is, and who this process is there.
 pub async fn read_config(kubeconfig: Option<&Path>) -> Result<Config, ConnectionError> {
+    let from_environment = std::env::var_os("KUBECONFIG").unwrap_or_default();
+    let paths =
+        kubeconfig.map_or_else(|| std::env::split_paths(&from_environment).collect(), |path| vec![path.to_owned()]);
+    for path in paths {
+        match check_input(&path, MAX_KUBECONFIG_BYTES) {
+            // kube reports other errors itself, or uses the service account instead.
+            Err(source) if matches!(source.kind(), ErrorKind::FileTooLarge | ErrorKind::InvalidData) => {
+                return Err(ConnectionError::WrongFile { path, source });
+            }
+            Ok(()) | Err(_) => {}
+        }
+    }
     Ok(match kubeconfig {
         Some(path) => {
             let failed = |source| ConnectionError::Kubeconfig { path: path.to_owned(), source };
