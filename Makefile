@@ -56,6 +56,10 @@ unit: ## unit and component tests
 model: deps ## the restore protocol explored beyond the default bounds (about 40 minutes of two cores, 1 GiB; docs/restore-protocol.md)
 	nice -n 10 hack/nextest.sh run --test beyond --run-ignored only --no-capture
 
+.PHONY: fuzz
+fuzz: deps ## fuzzes the parsers, each for FUZZ_SECONDS (default 60); FUZZ_TARGETS="snapshot location" runs some
+	@hack/fuzz.sh $(FUZZ_TARGETS)
+
 # The build script alone would not hear of a new commit.
 dist bench: export LIFEBOAT_GIT_COMMIT := $(shell git rev-parse --short=12 HEAD 2> /dev/null)
 
