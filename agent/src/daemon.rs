@@ -18,5 +18,7 @@ mod replaced_settings;
 mod restore_checks;
 mod restore_detector;
 pub mod run;
+mod transfer;
+mod visitor;
 mod watch;
 pub mod worker;

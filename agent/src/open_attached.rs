@@ -10,6 +10,7 @@ use lifeboat_archives::archives::IdentityArguments;
 use lifeboat_crds::opening::OpeningAnswer;
 use lifeboat_open::opened::OpenedBackup;
 use rustix::fs::{MemfdFlags, memfd_create};
+use serde::de::DeserializeOwned;
 use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
@@ -23,17 +24,8 @@ pub struct AgentAttachment {
 impl AgentAttachment {
     /// Reads what the agent says first, and waits for its end from then on.
     pub fn take(cancel: &CancellationToken) -> io::Result<Self> {
-        let mut line = Zeroizing::new(String::new());
-        io::stdin().read_line(&mut line)?;
-        let identity: Option<Zeroizing<String>> = serde_json::from_str::<Option<String>>(&line)?.map(Zeroizing::new);
-        let identity = identity.map(|text| keep_in_memory(&text)).transpose()?;
-        let closed = cancel.child_token();
-        let agent_left = closed.clone();
-        // No task: a runtime that ends would wait for it.
-        std::thread::spawn(move || {
-            let _ = io::copy(&mut io::stdin(), &mut io::sink());
-            agent_left.cancel();
-        });
+        let (identity, closed) = read_agent_request::<Option<String>>(cancel)?;
+        let identity = identity.map(|text| keep_in_memory(&Zeroizing::new(text))).transpose()?;
         Ok(Self { closed, identity })
     }
 
@@ -50,6 +42,25 @@ impl AgentAttachment {
         writeln!(out, "{}", serde_json::to_string(&answer)?)?;
         out.flush()
     }
+}
+
+/// Reads the agent's request, a line of JSON on standard input. The token is cancelled with `cancel`, or when the agent
+/// closes standard input.
+pub fn read_agent_request<T: DeserializeOwned>(cancel: &CancellationToken) -> io::Result<(T, CancellationToken)> {
+    let mut line = Zeroizing::new(String::new());
+    io::stdin().read_line(&mut line)?;
+    // The parser's error is not shown, because it may quote a key.
+    let request = serde_json::from_str(&line).map_err(|_quoting| {
+        io::Error::other("this command is internal, and accepts requests only from an agent of the same version")
+    })?;
+    let closed = cancel.child_token();
+    let agent_left = closed.clone();
+    // A thread, because a runtime that shuts down would wait for a blocking task.
+    std::thread::spawn(move || {
+        let _ = io::copy(&mut io::stdin(), &mut io::sink());
+        agent_left.cancel();
+    });
+    Ok((request, closed))
 }
 
 /// A file that no disk ever has.

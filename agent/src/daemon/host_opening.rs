@@ -7,6 +7,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use kube::ResourceExt;
+use lifeboat_cli::transfer::TransferRequest;
 use lifeboat_crds::opening::OpeningAnswer;
 use lifeboat_crds::{BackupId, EtcdBackup, NodeName};
 use lifeboat_master::control_plane::services::ServiceManager;
@@ -21,11 +22,15 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::time::{sleep, timeout};
 
+use crate::transfer::{TRANSFER_BACKUP, TransferJob};
+
 /// Longest wait until the host knows a new location: its agent tells it once a minute.
 const KNOWN_WITHIN: Duration = Duration::from_secs(75);
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// Longest wait for the end of a program that was asked to end.
 const ENDS_WITHIN: Duration = Duration::from_secs(30);
+/// Memory limit of a transfer, in bytes. Verifying needs a bounded amount, whatever the size of the backup.
+const TRANSFER_MEMORY: u64 = 512 << 20;
 
 /// Where a backup is opened.
 #[derive(Clone, Debug)]
@@ -53,8 +58,7 @@ impl HostOpening {
         seconds: u64,
         identity: Option<&str>,
     ) -> Result<OpeningProgram, String> {
-        let id: Option<BackupId> = backup.status.as_ref().and_then(|status| status.backup_id.as_ref()?.parse().ok());
-        let id = id.ok_or_else(|| format!("backup {} has no archive", backup.name_any()))?;
+        let id = backup_id(backup)?;
         let location = self.find_location(&backup.spec.location_ref.name).await?;
         let mut command = self.open_command(backup, seconds)?;
         command.args([id.as_str(), "--cluster", &self.cluster_uid, "--location"]).arg(location);
@@ -71,6 +75,25 @@ impl HostOpening {
         let mut command = self.open_command(backup, seconds)?;
         command.arg("--file").arg(snapshot);
         self.spawn(command, &None::<&str>).await
+    }
+
+    /// Starts the process that verifies a backup, and sends its snapshot if the request is a download.
+    pub async fn start_transfer(
+        &self,
+        backup: &EtcdBackup,
+        request: &TransferRequest,
+    ) -> Result<OpeningProgram, String> {
+        let job = TransferJob {
+            backup_id: backup_id(backup)?,
+            location: self.find_location(&backup.spec.location_ref.name).await?,
+            cluster_uid: self.cluster_uid.clone(),
+            state_dir: self.host.state_dir.clone(),
+            kind: request.kind,
+            identity: request.identity.clone(),
+        };
+        let mut command = self.command_with_memory(TRANSFER_MEMORY)?;
+        command.arg(TRANSFER_BACKUP);
+        self.spawn(command, &job).await
     }
 
     /// Has another command of the program work on an opened backup, and answer one line of JSON with another.
@@ -134,11 +157,15 @@ impl HostOpening {
     /// The program on the host, with memory for a backup of this size.
     fn command(&self, backup: &EtcdBackup) -> Result<Command, String> {
         let size = backup.status.as_ref().and_then(|status| u64::try_from(status.size_bytes?).ok()).unwrap_or(0);
+        self.command_with_memory(needed_memory(size).saturating_mul(2))
+    }
+
+    fn command_with_memory(&self, bytes: u64) -> Result<Command, String> {
         let program = match self.host.host_program() {
             Some(program) => program.to_owned(),
             None => std::env::current_exe().map_err(|error| error.to_string())?,
         };
-        let memory = needed_memory(size).saturating_mul(2).min(available_memory().unwrap_or(u64::MAX));
+        let memory = bytes.min(available_memory().unwrap_or(u64::MAX));
         let mut command = Command::from(self.limited(&program, memory));
         command.envs(self.host.on_host().environment()).env("PATH", PATH);
         Ok(command)
@@ -167,6 +194,11 @@ impl HostOpening {
 }
 
 impl OpeningProgram {
+    /// Its standard output, for answers that are not just lines.
+    pub fn output(&mut self) -> &mut BufReader<ChildStdout> {
+        self.answers.get_mut()
+    }
+
     /// The next thing that it says; `None` once it ends.
     pub async fn next_answer(&mut self) -> Result<Option<OpeningAnswer>, String> {
         let Some(line) = self.answers.next_line().await.ok().flatten() else { return Ok(None) };
@@ -183,6 +215,11 @@ impl OpeningProgram {
         let output = output.map_err(|error| error.to_string())?;
         if output.status.success() { Ok(()) } else { Err(last_words(&output.stderr)) }
     }
+}
+
+fn backup_id(backup: &EtcdBackup) -> Result<BackupId, String> {
+    let id = backup.status.as_ref().and_then(|status| status.backup_id.as_ref()?.parse().ok());
+    id.ok_or_else(|| format!("backup {} has no archive", backup.name_any()))
 }
 
 /// What a program says in the end, without its name.

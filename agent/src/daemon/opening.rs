@@ -1,6 +1,8 @@
 //! Opens backups for people who have no shell on a master: whoever shows the key of an EtcdBackup's permit is told how
 //! to read it, for as long as the connection lasts.
 //!
+//! The same permit allows verifying and downloading the backup (`transfer`).
+//!
 //! Listens on the master's loopback alone, which people reach through the API server.
 
 use std::io;
@@ -13,14 +15,13 @@ use jiff::Timestamp;
 use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 use kube::{Client, Resource, ResourceExt};
 use lifeboat_archives::location::LocationOpener;
+use lifeboat_cli::transfer::TransferEnvelope;
 use lifeboat_crds::event::EventReason;
 use lifeboat_crds::opening::{OpeningAnswer, OpeningRequest, permitted_user};
 use lifeboat_crds::settings::{SettingsAnswer, SettingsRequest};
 use lifeboat_crds::{EtcdBackup, NodeName, label};
 use lifeboat_process::api_error::describe_api_error;
-use serde::{Deserialize, Serialize};
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
+use serde::Deserialize;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Mutex, Semaphore};
 use tokio::task::JoinSet;
@@ -28,6 +29,7 @@ use tokio::time::timeout;
 
 use super::host_opening::HostOpening;
 use super::replaced_settings::fetch_replaced_settings;
+use super::visitor::{KEEP_ALIVE, OpeningVisitor};
 
 /// Backups that are open at once: two can be compared.
 const AT_ONCE: usize = 2;
@@ -36,13 +38,8 @@ const VISITORS: usize = 16;
 /// Ports that only root may take, and that NFS leaves free. Whoever took the port of an agent that ended would be told
 /// keys, and could show a backup of his own making.
 const PORTS: Range<u16> = 600..665;
-/// Longest request, bytes: a name and some keys.
-const LONGEST_REQUEST: u64 = 256 << 10;
-/// Longest wait for a request, and for an event.
-const REQUEST_WITHIN: Duration = Duration::from_secs(10);
+/// Longest wait for an event.
 const EVENT_WITHIN: Duration = Duration::from_secs(5);
-/// Proxies between a laptop and the API server end connections on which nothing is said.
-const SAY_SOMETHING: Duration = Duration::from_secs(10);
 
 /// Opens backups on one master.
 pub struct BackupOpener {
@@ -54,6 +51,8 @@ pub struct BackupOpener {
     pub opening: Mutex<()>,
     /// Held while one is open for the agent's own work.
     pub own_turn: Mutex<()>,
+    /// Limits the verifications and downloads that run at the same time.
+    pub transfers: Semaphore,
 }
 
 /// The port at which people are heard.
@@ -79,12 +78,7 @@ impl OpeningPort {
 enum VisitorRequest {
     Open(OpeningRequest),
     Settings(SettingsRequest),
-}
-
-/// Someone who asks, or has a backup open.
-struct OpeningVisitor {
-    from: BufReader<OwnedReadHalf>,
-    to: OwnedWriteHalf,
+    Transfer(TransferEnvelope),
 }
 
 impl BackupOpener {
@@ -107,11 +101,11 @@ impl BackupOpener {
     }
 
     async fn receive(&self, connection: TcpStream, turns: &Semaphore) {
-        let (from, to) = connection.into_split();
-        let mut visitor = OpeningVisitor { from: BufReader::new(from), to };
+        let mut visitor = OpeningVisitor::new(connection);
         let request = match visitor.read_request().await {
             Ok(VisitorRequest::Open(request)) => request,
             Ok(VisitorRequest::Settings(request)) => return self.send_settings(request, &mut visitor).await,
+            Ok(VisitorRequest::Transfer(request)) => return self.serve_transfer(&request.transfer, &mut visitor).await,
             Err(_) => return,
         };
         let served = match turns.try_acquire() {
@@ -138,11 +132,7 @@ impl BackupOpener {
 
     /// Has a backup open until somebody ends it.
     async fn serve(&self, request: &OpeningRequest, visitor: &mut OpeningVisitor) -> Result<(), String> {
-        let backup = self.fetch_backup(&request.backup).await?;
-        let permit = backup.annotations().get(label::OPEN).cloned().unwrap_or_default();
-        let user = permitted_user(&permit, &request.key, Timestamp::now()).ok_or_else(|| {
-            format!("the permission to open backup {} is no longer valid: run the same command again", request.backup)
-        })?;
+        let (backup, user) = self.check_permit(&request.backup, &request.key).await?;
         let mut alone = Some(self.opening.try_lock().map_err(|_busy| {
             format!(
                 "another backup is being opened on {}: try again in a minute, or choose another node with --node",
@@ -154,7 +144,7 @@ impl BackupOpener {
         let starting = self.program.start(&backup, seconds, request.identity.as_deref());
         let Ok(started) = visitor.wait_for(starting).await else { return Ok(()) };
         let mut program = started?;
-        let mut pulse = tokio::time::interval(SAY_SOMETHING);
+        let mut pulse = tokio::time::interval(KEEP_ALIVE);
         loop {
             let answer = tokio::select! {
                 answer = program.next_answer() => match answer? {
@@ -166,7 +156,7 @@ impl BackupOpener {
             };
             if matches!(answer, OpeningAnswer::Open { .. }) {
                 alone.take();
-                self.announce(&backup, user, seconds).await;
+                self.announce(&backup, &user, seconds).await;
             }
             if visitor.tell(&answer).await.is_err() {
                 break;
@@ -177,22 +167,37 @@ impl BackupOpener {
         ended
     }
 
+    /// Returns the backup and the user that its permit names, if `key` is the key of that permit.
+    pub(super) async fn check_permit(&self, name: &str, key: &str) -> Result<(EtcdBackup, String), String> {
+        let backup = self.fetch_backup(name).await?;
+        let permit = backup.annotations().get(label::OPEN).cloned().unwrap_or_default();
+        let user = permitted_user(&permit, key, Timestamp::now()).ok_or_else(|| {
+            format!("the permission to open backup {name} is no longer valid: run the same command again")
+        })?;
+        Ok((backup, user.to_owned()))
+    }
+
     pub async fn fetch_backup(&self, name: &str) -> Result<EtcdBackup, String> {
         let fetched = self.opener.fetch_backup(name).await.map_err(|error| error.to_string())?;
         fetched.ok_or_else(|| format!("EtcdBackup {name} does not exist"))
     }
 
-    /// An event that is not told changes nothing: the API server's audit log has the permit.
     pub async fn announce(&self, backup: &EtcdBackup, user: &str, seconds: u64) {
+        let minutes = seconds.div_ceil(60);
+        let note = format!("{user} opened this backup for reading on {}, for up to {minutes} minutes", self.node);
+        self.record_access(backup, "Open", note).await;
+    }
+
+    /// Publishes the event for any access. A failure is only logged: the API server's audit log has the permit.
+    pub(super) async fn record_access(&self, backup: &EtcdBackup, action: &str, note: String) {
         let reporter = Reporter { controller: "lifeboat-agent".to_owned(), instance: Some(self.node.to_string()) };
         // A recorder counts an event that comes again, and tells the words of the first: another person's name.
         let recorder = Recorder::new(self.client.clone(), reporter);
-        let minutes = seconds.div_ceil(60);
         let event = Event {
             type_: EventType::Normal,
             reason: EventReason::BackupOpened.as_str().to_owned(),
-            note: Some(format!("{user} opened this backup for reading on {}, for up to {minutes} minutes", self.node)),
-            action: "Open".to_owned(),
+            note: Some(note),
+            action: action.to_owned(),
             secondary: None,
         };
         match timeout(EVENT_WITHIN, recorder.publish(&event, &backup.object_ref(&()))).await {
@@ -203,35 +208,16 @@ impl BackupOpener {
     }
 }
 
-impl OpeningVisitor {
-    async fn read_request(&mut self) -> io::Result<VisitorRequest> {
-        let mut line = Vec::new();
-        let mut limited = (&mut self.from).take(LONGEST_REQUEST);
-        timeout(REQUEST_WITHIN, limited.read_until(b'\n', &mut line)).await??;
-        Ok(serde_json::from_slice(&line)?)
-    }
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-    async fn tell(&mut self, answer: &(impl Serialize + Sync)) -> io::Result<()> {
-        let line = serde_json::to_string(answer)? + "\n";
-        self.to.write_all(line.as_bytes()).await
-    }
-
-    /// Waits for something; the visitor hears that it lasts.
-    async fn wait_for<T>(&mut self, something: impl Future<Output = T>) -> io::Result<T> {
-        let mut something = std::pin::pin!(something);
-        loop {
-            match timeout(SAY_SOMETHING, &mut something).await {
-                Ok(done) => return Ok(done),
-                Err(_elapsed) => self.tell(&OpeningAnswer::Waiting).await?,
-            }
-        }
-    }
-
-    /// Waits until the visitor goes, who has nothing more to say.
-    async fn left(&mut self) {
-        while self.from.fill_buf().await.is_ok_and(|said| !said.is_empty()) {
-            let said = self.from.buffer().len();
-            self.from.consume(said);
-        }
+    #[test]
+    fn the_request_of_a_released_plugin_still_opens_and_a_transfer_never_does() {
+        let parse = |line| serde_json::from_str::<VisitorRequest>(line).ok();
+        let open = r#"{"backup":"b","key":"k","closeAfterSeconds":60}"#;
+        assert!(matches!(parse(open), Some(VisitorRequest::Open(_))));
+        let transfer = r#"{"transfer":{"backup":"b","key":"k","kind":"Verify"}}"#;
+        assert!(matches!(parse(transfer), Some(VisitorRequest::Transfer(_))));
     }
 }

@@ -43,6 +43,7 @@ use super::opening::{BackupOpener, OpeningPort};
 use super::readiness::{AgentReadiness, ReadinessNeed};
 use super::restore_checks::RestoreChecker;
 use super::restore_detector::RestoreDetector;
+use super::transfer::MAX_TRANSFERS;
 use super::watch::watch_assigned;
 use lifeboat_archives::backup::{BackupLocationOpener, BackupRunner};
 use lifeboat_archives::catalog::LocationLister;
@@ -259,6 +260,7 @@ impl AgentParts {
             },
             opening: Mutex::default(),
             own_turn: Mutex::default(),
+            transfers: Semaphore::new(MAX_TRANSFERS),
         });
         let prober = LocationProber {
             opener: opener.clone(),
