@@ -7,9 +7,11 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 use kube::config::Kubeconfig;
+use lifeboat_cli::input::read_input;
 use lifeboat_crds::condition::is_true;
 use lifeboat_crds::opening::{OpeningAnswer, OpeningRequest, opening_permit};
 use lifeboat_crds::{ConditionType, EtcdBackup, EtcdMember, label};
+use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::time::timeout;
@@ -25,6 +27,8 @@ use lifeboat_cli::progress::{ProgressMoment, ProgressPrinter};
 const AGENTS: &str = "app.kubernetes.io/part-of=lifeboat,app.kubernetes.io/component=agent";
 /// An agent says something every ten seconds.
 pub const SILENCE: Duration = Duration::from_secs(60);
+/// Agents accept requests of 256 KiB. An identity of this size fits, even if every character must be escaped.
+const MAX_IDENTITY_BYTES: u64 = 40 << 10;
 
 /// How a backup is to be opened.
 #[derive(Clone, Debug)]
@@ -49,9 +53,51 @@ pub struct BackupAccess {
 
 /// The master that opens it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct OpeningMaster {
-    node: String,
-    port: u16,
+pub struct OpeningMaster {
+    pub node: String,
+    pub port: u16,
+}
+
+/// A permit that was written into an EtcdBackup, and the agent that is to be shown its key.
+pub struct AgentPermit {
+    pub master: OpeningMaster,
+    pub pod: String,
+    pub key: String,
+}
+
+impl AgentPermit {
+    /// Needs the verb `open`. The API server enforces that; it is checked first only to give a clear error.
+    pub async fn write(
+        cluster: &ClusterConnection,
+        backup: &str,
+        choose: impl FnOnce(&[EtcdMember]) -> Result<OpeningMaster, CommandFailure>,
+    ) -> Result<Self, CommandFailure> {
+        let right = cluster.right::<EtcdBackup>("open");
+        if !cluster.may(&right).await? {
+            return Err(CommandFailure::MissingRight(right));
+        }
+        let master = choose(&cluster.read::<EtcdMember>("").await?.items)?;
+        let pod = agent_on(cluster, &master.node).await?;
+        let key = hex::encode(rand::random::<[u8; 32]>());
+        let permit = opening_permit(&key, cluster.time().await?, &cluster.user_name().await?);
+        cluster.patch::<EtcdBackup>(backup, json!({"metadata": {"annotations": {label::OPEN: permit}}})).await?;
+        Ok(Self { master, pod, key })
+    }
+}
+
+/// Removes a used permit, because nobody else could re-create the EtcdBackup with it. If that fails, the permit still
+/// expires within minutes.
+pub async fn remove_permit(cluster: &ClusterConnection, backup: &str) {
+    let _ = cluster.patch::<EtcdBackup>(backup, json!({"metadata": {"annotations": {label::OPEN: null}}})).await;
+}
+
+/// Sends the first line of a connection to an agent.
+pub async fn send_request(
+    agent: &mut (impl AsyncWrite + Unpin),
+    request: &impl Serialize,
+) -> Result<(), CommandFailure> {
+    let line = serde_json::to_string(request).map_err(|error| CommandFailure::NotDone(error.to_string()))? + "\n";
+    agent.write_all(line.as_bytes()).await.map_err(|error| lost(&error.to_string()))
 }
 
 impl BackupAccess {
@@ -63,16 +109,8 @@ impl BackupAccess {
     ) -> Result<Self, CommandFailure> {
         let identity = options.identity.as_deref().map(read_identity).transpose()?;
         let cluster = ClusterConnection::connect(connection).await?;
-        let right = cluster.right::<EtcdBackup>("open");
-        if !cluster.may(&right).await? {
-            return Err(CommandFailure::MissingRight(right));
-        }
-        let members = cluster.read::<EtcdMember>("").await?.items;
-        let master = choose_master(&members, options.master.as_deref())?;
-        let pod = agent_on(&cluster, &master.node).await?;
-        let key = hex::encode(rand::random::<[u8; 32]>());
-        let permit = opening_permit(&key, cluster.time().await?, &cluster.user_name().await?);
-        cluster.patch::<EtcdBackup>(backup, json!({"metadata": {"annotations": {label::OPEN: permit}}})).await?;
+        let AgentPermit { master, pod, key } =
+            AgentPermit::write(&cluster, backup, |members| choose_master(members, options.master.as_deref())).await?;
 
         let tunnel = AgentTunnel::new(connect_for_long(connection).await?, &cluster.namespace, pod);
         let request = OpeningRequest {
@@ -82,15 +120,12 @@ impl BackupAccess {
             identity,
         };
         let mut agent: BufReader<Box<dyn AgentStream>> = BufReader::new(Box::new(tunnel.connect(master.port).await?));
-        let line = serde_json::to_string(&request).map_err(|error| CommandFailure::NotDone(error.to_string()))? + "\n";
-        agent.write_all(line.as_bytes()).await.map_err(|error| lost(&error.to_string()))?;
+        send_request(&mut agent, &request).await?;
         let mut progress = ProgressPrinter::new();
         progress.show(&ProgressMoment::of(format!("the agent on {} is opening {backup}", master.node)));
         let answered = await_open(&mut agent).await;
         progress.clear();
-        // Used up. Whoever brought the object back one day could not write it with another person's permit; where it
-        // cannot be removed, the key has still no more to say in some minutes.
-        let _ = cluster.patch::<EtcdBackup>(backup, json!({"metadata": {"annotations": {label::OPEN: null}}})).await;
+        remove_permit(&cluster, backup).await;
         let (kubeconfig, port) = answered?;
         let port = tunnel.forward(port).await.map_err(|error| CommandFailure::NotDone(error.to_string()))?;
         Ok(Self { kubeconfig: from_here(&kubeconfig, port.number)?, agent, _port: port })
@@ -132,17 +167,22 @@ async fn next_answer(agent: &mut BufReader<Box<dyn AgentStream>>) -> Result<Opti
     }
 }
 
-fn lost(why: &str) -> CommandFailure {
+pub fn lost(why: &str) -> CommandFailure {
     CommandFailure::NotDone(format!("the connection to the agent was lost ({why}): try again, or read the agent's log"))
 }
 
-fn read_identity(file: &Path) -> Result<String, CommandFailure> {
-    std::fs::read_to_string(file)
-        .map_err(|error| CommandFailure::Usage(format!("cannot read the identity file {}: {error}", file.display())))
+pub fn read_identity(file: &Path) -> Result<String, CommandFailure> {
+    let unusable = |why: &dyn std::fmt::Display| {
+        CommandFailure::Usage(format!("cannot read the identity file {}: {why}", file.display()))
+    };
+    let content = read_input(file, MAX_IDENTITY_BYTES).map_err(|error| unusable(&error))?;
+    let text = std::str::from_utf8(&content)
+        .map_err(|_binary| unusable(&"it is not UTF-8 text. Use the file that `age-keygen -o FILE` wrote"))?;
+    Ok(text.to_owned())
 }
 
 /// A master whose agent opens backups; rather one that does not lead, which has more to do.
-fn choose_master(members: &[EtcdMember], wanted: Option<&str>) -> Result<OpeningMaster, CommandFailure> {
+pub fn find_master(members: &[EtcdMember], wanted: Option<&str>) -> Option<OpeningMaster> {
     let rank = |member: &&EtcdMember| {
         let status = member.status.as_ref();
         let is_ready = status.is_some_and(|status| is_true(&status.conditions, ConditionType::Ready));
@@ -151,8 +191,11 @@ fn choose_master(members: &[EtcdMember], wanted: Option<&str>) -> Result<Opening
     let port = |member: &EtcdMember| u16::try_from(member.status.as_ref()?.facts.opening_port?).ok();
     let able = members.iter().filter(|member| port(member).is_some());
     let found = able.filter(|member| wanted.is_none_or(|name| member.name_any() == name)).min_by_key(rank);
-    let master = found.and_then(|member| Some(OpeningMaster { node: member.name_any(), port: port(member)? }));
-    master.ok_or_else(|| {
+    found.and_then(|member| Some(OpeningMaster { node: member.name_any(), port: port(member)? }))
+}
+
+fn choose_master(members: &[EtcdMember], wanted: Option<&str>) -> Result<OpeningMaster, CommandFailure> {
+    find_master(members, wanted).ok_or_else(|| {
         let who = wanted.map_or("no agent".to_owned(), |name| format!("no agent on {name}"));
         CommandFailure::NotDone(format!(
             "{who} can open backups: set agent.restore.enabled in the chart's values, and upgrade the agents and CRDs \
@@ -211,6 +254,18 @@ mod tests {
         assert_eq!(chosen(Some("m1")), Ok(("m1".to_owned(), 1)));
         assert!(chosen(Some("m2")).unwrap_err().to_string().contains("on m2 can open backups"));
         assert!(choose_master(&members[1..2], None).unwrap_err().to_string().contains("agent.restore.enabled"));
+    }
+
+    #[test]
+    fn an_identity_file_that_is_too_large_or_binary_is_a_usage_error() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let read = |content: &[u8]| {
+            std::fs::write(file.path(), content).unwrap();
+            read_identity(file.path())
+        };
+        assert_eq!(read(b"AGE-SECRET-KEY-1\n"), Ok("AGE-SECRET-KEY-1\n".to_owned()));
+        assert!(matches!(read(&[b'a'; 41 << 10]), Err(CommandFailure::Usage(_))));
+        assert!(matches!(read(b"\xff\x00"), Err(CommandFailure::Usage(_))));
     }
 
     #[test]
