@@ -10,6 +10,7 @@ pub mod members;
 pub mod order;
 pub mod outcome;
 pub mod perform;
+pub mod prepared;
 pub mod proof;
 mod released_journal;
 pub mod stage;

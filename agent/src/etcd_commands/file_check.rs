@@ -30,7 +30,7 @@ pub fn check_kind(file: &Path) -> Result<(), CommandError> {
 }
 
 /// Whether the file is of the cluster whose data lies here. What cannot be told is asked.
-pub(super) fn check_cluster(file: &Path, place: &EtcdDirectories, other: Option<&str>) -> Result<(), CommandError> {
+pub fn check_cluster(file: &Path, place: &EtcdDirectories, other: Option<&str>) -> Result<(), CommandError> {
     let database = place.database();
     if !database.exists() {
         return Ok(());
@@ -50,11 +50,7 @@ pub(super) fn check_cluster(file: &Path, place: &EtcdDirectories, other: Option<
 }
 
 /// Refuses a file that this node's API server could not read. Returns what else a plan would say about it.
-pub(super) fn check_contents(
-    file: &Path,
-    node: &LocalMaster,
-    allows_unreadable: bool,
-) -> Result<Vec<String>, CommandError> {
+pub fn check_contents(file: &Path, node: &LocalMaster, allows_unreadable: bool) -> Result<Vec<String>, CommandError> {
     let request = InspectionRequest { form: RequestForm::Command, lost: Vec::new(), has_files: false };
     let BackupInspection { mut findings, reverted_settings, has_encryption } = match inspect_file(file, node, &request)
     {

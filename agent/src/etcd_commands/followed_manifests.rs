@@ -64,9 +64,10 @@ fn followed_words(
         )
     } else {
         format!(
-            "the kubelet watches {etcd} and restarts etcd whenever it stops. First move the control-plane manifests \
-             out of that directory on every control-plane node. On this node, run `mkdir -p /root/manifests && mv \
-             {all} /root/manifests/`. Then pass --manifest-dir /root/manifests",
+            "the kubelet watches {etcd} and restarts etcd whenever it stops. Use `lifeboat restore create --file \
+             FILE`, which stops and starts the pods for you. To continue with this command instead, first move the \
+             control-plane manifests out of that directory on every control-plane node. On this node, run `mkdir -p \
+             /root/manifests && mv {all} /root/manifests/`. Then pass --manifest-dir /root/manifests",
             all = files_of(&[&CLIENTS[..], &[ETCD]].concat()),
         )
     })

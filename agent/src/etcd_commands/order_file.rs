@@ -1,16 +1,18 @@
 //! The order's file beside the snapshot, from which every other master takes it: written once, and given up for a new
 //! one only where that cannot make two clusters of one. Small files.
 
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use jiff::SignedDuration;
+use lifeboat_cli::input::{MAX_INPUT_BYTES, read_input};
 use lifeboat_master::data_volume::identity::read_placed_cluster;
 use lifeboat_master::data_volume::layout::{EtcdDirectories, FileRestoreId, PRIVATE};
 use lifeboat_master::host::crashsafe;
 use lifeboat_restore::file::error::FileRestoreError;
 use lifeboat_restore::file::journal::was_restored;
 use lifeboat_restore::file::order::{BUMP, FileOrder, short_code};
-use lifeboat_restore::file::perform::{digest_of, read_order};
+use lifeboat_restore::file::perform::{digest_of, parse_order};
 
 use super::CommandError;
 
@@ -45,8 +47,8 @@ impl OrderFile {
     ) -> Result<Self, CommandError> {
         let path = snapshot.with_added_extension("order");
         let aside = path.with_added_extension(format!("old-{}", minted.minted.strftime("%Y%m%d-%H%M%S")));
-        let aside = match read_order(&path) {
-            Err(FileRestoreError::NoOrder(_)) => None,
+        let aside = match read_named_order(&path) {
+            Err(CommandError::Restore(FileRestoreError::NoOrder(_))) => None,
             Ok(_) | Err(_) if is_replaced => Some(aside),
             Err(error) => {
                 return Err(CommandError::Refused(format!(
@@ -100,6 +102,16 @@ impl OrderFile {
             None => Ok(crashsafe::remove_file(path)?),
         }
     }
+}
+
+/// Reads an order file whose path comes from the user, within the limits for input files.
+pub(super) fn read_named_order(path: &Path) -> Result<FileOrder, CommandError> {
+    let bytes = read_input(path, MAX_INPUT_BYTES).map_err(|error| match error.kind() {
+        ErrorKind::NotFound => FileRestoreError::NoOrder(path.with_extension("")).into(),
+        _ if error.raw_os_error().is_some() => FileRestoreError::disk("read", path)(error).into(),
+        _ => CommandError::Refused(format!("{} is not a restore request: {error}", path.display())),
+    })?;
+    Ok(parse_order(&bytes, path)?)
 }
 
 /// Whether this node's data was made by an order, now or before another restore.

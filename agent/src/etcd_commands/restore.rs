@@ -5,24 +5,22 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
-use jiff::Timestamp;
 use lifeboat_master::data_volume::exclusive_access::{FileLock, lock_node};
 use lifeboat_master::data_volume::layout::{EtcdDirectories, MemberAddress};
-use lifeboat_master::host::crashsafe::{self, sync_directory};
 use lifeboat_master::host::discovery::Platform;
 use lifeboat_master::host::shell_words::{shell_path, shell_word};
 use lifeboat_master::host::stop_flag::StopFlag;
 use lifeboat_master::host::tools::EtcdMinorVersion;
 use lifeboat_master::node::{LocalMaster, NodeArguments};
 use lifeboat_protocol::file::PendingRestore;
-use lifeboat_restore::file::journal::remove_unused_staging;
 use lifeboat_restore::file::order::{FileOrder, short_code};
-use lifeboat_restore::file::outcome::{FileRestorePhase, FileRestoreResult};
+use lifeboat_restore::file::outcome::FileRestoreResult;
 use lifeboat_restore::file::perform::{
-    FileRestoreJob, FileRestoreOutcome, FollowedRestore, digest_of, perform_locked, read_order, read_pending,
+    FileRestoreJob, FileRestoreOutcome, FollowedRestore, abort_restore, digest_of, perform_locked, read_pending,
 };
 use lifeboat_restore::file::proof::{ProvenSnapshot, prove_kept_file};
 use lifeboat_restore::file::stage::RestoreTools;
+use lifeboat_restore::file::waiting::FILE_RESTORE_IN_PROGRESS;
 use lifeboat_restore::host_restores::kept_data::kept_paths;
 use lifeboat_restore::host_restores::under_way::refuse_while_order_waits;
 use lifeboat_restore::peer_url::parse_peer_url;
@@ -31,9 +29,11 @@ use tokio_util::sync::CancellationToken;
 
 use super::CommandError;
 use super::kublr_result::record_kublr_restore;
+use super::order_file::read_named_order;
 use super::output::{OutputFormat, print_report};
 use super::staging::{StagedRestore, StagingRequest, prove_stopped, stage_file};
 use crate::etcd_pod::after_start::settle_after_start;
+use crate::file_restore::is_in_progress;
 
 /// Flags of `etcd restore`.
 #[derive(Debug, clap::Args)]
@@ -63,8 +63,8 @@ pub struct EtcdRestoreArguments {
     after_start: bool,
     /// A member of the restored cluster. Use it if the member list in the file is outdated, once for each control-plane
     /// node.
-    #[arg(long = "member", value_name = "NAME=PEERURL", requires = "file", conflicts_with = "order",
-        value_parser = parse_member)]
+    #[arg(long = "cluster-member", alias = "member", value_name = "NAME=PEERURL", requires = "file",
+        conflicts_with = "order", value_parser = parse_member)]
     members: Vec<MemberAddress>,
     /// A member in the file that is permanently lost or was renamed. If it has no name, specify its peer URL. Can be
     /// repeated.
@@ -143,6 +143,10 @@ pub async fn run(
     out: &mut (dyn Write + Send),
     cancel: &CancellationToken,
 ) -> Result<(), CommandError> {
+    // That restore has moved the manifests, and would not notice what this command changes.
+    if is_in_progress(&arguments.node) && !arguments.status && !arguments.after_start {
+        return Err(CommandError::Refused(FILE_RESTORE_IN_PROGRESS.to_owned()));
+    }
     let stop = StopFlag::of(cancel);
     let node = LocalMaster::discover(arguments.node.clone()).await?;
     let output = arguments.output;
@@ -333,7 +337,7 @@ fn check_same(
     };
     let pending = followed_order(place).ok_or_else(|| other("restore request, which cannot be read,"))?;
     if let Some(path) = &arguments.order
-        && digest_of(&read_order(path)?, path)? != digest_of(&pending, path)?
+        && digest_of(&read_named_order(path)?, path)? != digest_of(&pending, path)?
     {
         return Err(other("restore request"));
     }
@@ -357,8 +361,9 @@ fn check_obeyed(node: &LocalMaster, is_performed: bool) -> Result<(), CommandErr
     }
     if !node.reads_control_files() {
         return Err(CommandError::Refused(
-            "etcd's pod on this node does not look for restore.db: restore now with --perform, or run `lifeboat \
-             etcd-pod install` first"
+            "etcd's pod on this node does not look for restore.db: run `lifeboat restore create --file FILE`, which \
+             stops and starts the pods for you. Alternatively, restore now with --perform, or run `lifeboat etcd-pod \
+             install` first"
                 .to_owned(),
         ));
     }
@@ -519,18 +524,7 @@ fn abort(node: &LocalMaster, place: &EtcdDirectories, next: PendingRestore) -> R
         PendingRestore::Held | PendingRestore::Staged => {}
     }
     let was_failed = place.failed().exists();
-    for path in [place.restore_db(), place.failed(), place.order()] {
-        crashsafe::remove_file(&path)?;
-    }
-    sync_directory(&place.volume)?;
-    let message = "the restore was cancelled; the old data is unchanged".to_owned();
-    let now = Timestamp::now();
-    let result = FileRestoreResult {
-        completion_time: Some(now),
-        ..FileRestoreResult::begun(FileRestorePhase::Aborted, message, now)
-    };
-    result.write(&place.result())?;
-    remove_unused_staging(place)?;
+    abort_restore(place)?;
     let warning = if was_failed {
         "\nThe restore had failed on this node. If other nodes were restored, this node no longer belongs to their \
          cluster: restore it too, or run `lifeboat member repair` to rejoin them."

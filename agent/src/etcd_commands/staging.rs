@@ -24,18 +24,17 @@ use lifeboat_master::node::LocalMaster;
 use lifeboat_restore::file::error::FileRestoreError;
 use lifeboat_restore::file::members::{MemberSources, StoredMembership};
 use lifeboat_restore::file::order::{FileOrder, FileOrderDocument, FileOrderInput, create_order};
-use lifeboat_restore::file::perform::{digest_of, read_order};
+use lifeboat_restore::file::perform::digest_of;
 use lifeboat_restore::file::proof::{ProvenSnapshot, prove_database, prove_kept_file};
 use lifeboat_restore::file::tool_version::decide_tool;
 use lifeboat_restore::host_restores::highest_served::highest_served;
-use lifeboat_snapshot::SnapshotDatabase;
 use rustix::fs::{Access, AtFlags, CWD, accessat};
 
 use super::CommandError;
 use super::backup::timestamped_name;
 use super::file_check::{check_cluster, check_contents, check_kind};
 use super::followed_manifests::check_not_followed;
-use super::order_file::{OrderFile, was_followed};
+use super::order_file::{OrderFile, read_named_order, was_followed};
 use super::output::ProgressLine;
 
 #[derive(Debug)]
@@ -127,9 +126,9 @@ pub fn stage_file(
         file,
         skip_hash_check,
         order,
-        members: _,
-        lost: _,
-        replace_order: _,
+        members,
+        lost,
+        replace_order,
         other_cluster,
         allows_unreadable_data,
         server,
@@ -142,21 +141,11 @@ pub fn stage_file(
     }
     let _stopped = prove_stopped(node, place)?;
     check_exchangeable(place)?;
-    let size = std::fs::metadata(file).map_err(FileRestoreError::disk("opened", file))?.len();
-    check_space_with_snapshot(place, size)?;
-    let found = node.discovery();
-    let mut remarks = found.not_covered.clone();
-    remarks.extend(quota_warning(size, found.quota));
+    let mut remarks = check_size(node, place, file)?;
     let partial = PartialFile::make(&place.restore_db()).map_err(SaveError::File)?;
-    let (mut line, mut done) = (ProgressLine::default(), 0);
     // An order holds the SHA-256 of the snapshot that was made of the file elsewhere.
     let is_unproven_taken = *skip_hash_check || order.is_some();
-    let kept = prove_kept_file(file, is_unproven_taken, stop, |bytes| {
-        done += bytes.len() as u64;
-        line.show(done, size);
-        Ok(partial.write(bytes)?)
-    })
-    .map_err(|error| match error {
+    let proven = verify_file(file, is_unproven_taken, Some(&partial), stop).map_err(|error| match error {
         // The file was sound where its order was made, and other masters may be restored by now.
         FileRestoreError::Unsound { .. } if order.is_some() => CommandError::Refused(format!(
             "{error}. Nothing was changed here: copy the file from the first node again and repeat this command, \
@@ -164,11 +153,6 @@ pub fn stage_file(
         )),
         error => error.into(),
     })?;
-    drop(line);
-    if !kept.has_checksum && !is_unproven_taken {
-        return Err(FileRestoreError::NoChecksum((*file).to_owned()).into());
-    }
-    let proven = kept.proven;
     check_cluster(file, place, *other_cluster)?;
     remarks.extend(check_contents(file, node, *allows_unreadable_data)?);
     remarks.extend(file_alarm_warning(&proven.database));
@@ -176,32 +160,20 @@ pub fn stage_file(
         Some(path) if !path.exists() => {
             return Err(CommandError::Refused(format!("{} cannot be read: there is no such file", path.display())));
         }
-        Some(path) => OrderFile::brought(read_order(path)?),
+        Some(path) => OrderFile::brought(read_named_order(path)?),
         None => {
             let live = read_live(place, stop, &mut remarks);
-            mint_here(node, place, wanted, (&proven, live.as_ref()), &mut remarks)?
+            let order = draft_order(node, place, (file, &proven), (members, lost), live.as_ref(), &mut remarks)?;
+            OrderFile::minted(place, file, order, *replace_order)?
         }
     };
     let order = &beside.order;
     if *is_done_at_once && beside.path.is_some() && order.members.len() > 1 {
         check_outlasts(file, place)?;
     }
-    if let Some(words) = found.forces_new_cluster.as_ref().filter(|_| order.members.len() > 1) {
-        return Err(CommandError::Refused(words.clone()));
-    }
-    order.check(&place.own, &proven.sha256).map_err(FileRestoreError::from)?;
+    let known = server.or_else(|| node.version_of_stopped_etcd());
+    let etcd = check_order(node, place, order, (file, &proven), known)?;
     let digest = digest_of(order, file)?;
-    if was_followed(place, order, file)? {
-        return Err(FileRestoreError::DoneBefore.into());
-    }
-    let known = server.or_else(|| node.version_of_stopped_etcd()).ok_or_else(|| {
-        CommandError::Refused(
-            "neither the image tag nor the data shows this node's etcd version: specify it with --etcd-version, such \
-             as 3.6"
-                .to_owned(),
-        )
-    })?;
-    let etcd = decide_tool(order.snapshot.etcd, Some(known)).map_err(FileRestoreError::Version)?;
     if !node.reads_control_files() {
         find_restore_tool(&node.tools_dir, etcd).map_err(FileRestoreError::NoTool)?;
     }
@@ -216,25 +188,85 @@ pub fn stage_file(
     Ok(StagedRestore { order, proven, digest, order_file, remarks })
 }
 
-/// The order of a proven file; `live` is this node's own data.
-fn mint_here(
+/// Checks that the file fits on the disk. Returns the warnings that need no look into the file.
+pub fn check_size(node: &LocalMaster, place: &EtcdDirectories, file: &Path) -> Result<Vec<String>, CommandError> {
+    let size = std::fs::metadata(file).map_err(FileRestoreError::disk("opened", file))?.len();
+    check_space_with_snapshot(place, size)?;
+    let found = node.discovery();
+    Ok(found.not_covered.iter().cloned().chain(quota_warning(size, found.quota)).collect())
+}
+
+/// Verifies a file, and writes the snapshot that it contains to `copy`.
+pub fn verify_file(
+    file: &Path,
+    skip_hash_check: bool,
+    copy: Option<&PartialFile>,
+    stop: &AtomicBool,
+) -> Result<ProvenSnapshot, FileRestoreError> {
+    let size = std::fs::metadata(file).map_err(FileRestoreError::disk("opened", file))?.len();
+    let (mut line, mut done) = (ProgressLine::default(), 0);
+    let kept = prove_kept_file(file, skip_hash_check, stop, |bytes| {
+        done += bytes.len() as u64;
+        line.show(done, size);
+        Ok(copy.map_or(Ok(()), |copy| copy.write(bytes))?)
+    })?;
+    if !kept.has_checksum && !skip_hash_check {
+        return Err(FileRestoreError::NoChecksum(file.to_owned()));
+    }
+    Ok(kept.proven)
+}
+
+/// Checks that this node can follow the order. `server` is its etcd version. Returns the version of etcdutl to use.
+pub fn check_order(
     node: &LocalMaster,
     place: &EtcdDirectories,
-    wanted: &StagingRequest<'_>,
-    (proven, live): (&ProvenSnapshot, Option<&SnapshotDatabase>),
+    order: &FileOrder,
+    (file, proven): (&Path, &ProvenSnapshot),
+    server: Option<EtcdMinorVersion>,
+) -> Result<EtcdMinorVersion, CommandError> {
+    if let Some(words) = node.discovery().forces_new_cluster.as_ref().filter(|_| order.members.len() > 1) {
+        return Err(CommandError::Refused(words.clone()));
+    }
+    order.check(&place.own, &proven.sha256).map_err(FileRestoreError::from)?;
+    if was_followed(place, order, file)? {
+        return Err(FileRestoreError::DoneBefore.into());
+    }
+    let known = server.ok_or_else(|| {
+        CommandError::Refused(
+            "neither the image tag nor the data shows this node's etcd version: specify it with --etcd-version, such \
+             as 3.6"
+                .to_owned(),
+        )
+    })?;
+    Ok(decide_tool(order.snapshot.etcd, Some(known)).map_err(FileRestoreError::Version)?)
+}
+
+/// What this node's etcd data contains before the restore.
+#[derive(Clone, Debug)]
+pub struct CurrentData {
+    pub revision: i64,
+    pub members: StoredMembership,
+}
+
+/// Creates an order for a verified file, without saving it. `named` and `lost` are the members that the user specified.
+pub fn draft_order(
+    node: &LocalMaster,
+    place: &EtcdDirectories,
+    (file, proven): (&Path, &ProvenSnapshot),
+    (named, lost): (&[MemberAddress], &[String]),
+    current: Option<&CurrentData>,
     remarks: &mut Vec<String>,
-) -> Result<OrderFile, CommandError> {
-    let manifest = read_manifest_beside(wanted.file, &proven.sha256).unwrap_or_else(|words| {
+) -> Result<FileOrder, FileRestoreError> {
+    let manifest = read_manifest_beside(file, &proven.sha256).unwrap_or_else(|words| {
         remarks.push(words);
         None
     });
-    let highest = highest_served((&node.state_dir, place), &manifest, live.map(|live| live.revision))?;
+    let highest = highest_served((&node.state_dir, place), &manifest, current.map(|current| current.revision))?;
     let of_file = StoredMembership::read(&proven.database, manifest.as_ref());
-    let here = live.map(|live| StoredMembership::read(live, None));
-    let (named, lost) = (wanted.members, wanted.lost);
+    let here = current.map(|current| &current.members);
     let begins_alone = node.discovery().initial_cluster.len() <= 1;
-    let sources = MemberSources { file: &of_file, here: here.as_ref(), named, lost, own: &place.own, begins_alone };
-    let order = create_order(&FileOrderInput {
+    let sources = MemberSources { file: &of_file, here, named, lost, own: &place.own, begins_alone };
+    Ok(create_order(&FileOrderInput {
         sha256: proven.sha256,
         size: proven.size,
         database: &proven.database,
@@ -242,8 +274,7 @@ fn mint_here(
         highest_seen: Some(highest),
         token: hex::encode(rand::random::<[u8; 16]>()),
         now: Timestamp::now(),
-    });
-    OrderFile::minted(place, wanted.file, order.map_err(FileRestoreError::from)?, wanted.replace_order)
+    })?)
 }
 
 /// Leaves the order for the other masters, where it was minted here, and stages; or leaves nothing.
@@ -264,13 +295,13 @@ fn publish(
 }
 
 /// This node's own data: a restore must go beyond its revision, and it knows the masters and their etcd.
-fn read_live(place: &EtcdDirectories, stop: &AtomicBool, remarks: &mut Vec<String>) -> Option<SnapshotDatabase> {
+pub fn read_live(place: &EtcdDirectories, stop: &AtomicBool, remarks: &mut Vec<String>) -> Option<CurrentData> {
     let database = place.database();
     if !database.exists() {
         return None;
     }
     match prove_database(&database, stop) {
-        Ok(found) => Some(found),
+        Ok(found) => Some(CurrentData { revision: found.revision, members: StoredMembership::read(&found, None) }),
         Err(error) => {
             remarks.push(format!("the revision and the members in this node's current data cannot be read: {error}"));
             None

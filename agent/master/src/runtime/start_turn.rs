@@ -62,6 +62,11 @@ impl StartTurn {
         Self { before: before(&order.members, own), tls, old: Some(order.old_cluster_id) }
     }
 
+    /// For a restore from a file. `before` are the peer URLs of the members that start before this one.
+    pub const fn after(before: Vec<String>, tls: Option<TlsFiles>, old: Option<EtcdClusterId>) -> Self {
+        Self { before, tls, old }
+    }
+
     /// Waits until the members before this one serve that data, or are late.
     pub async fn wait_for_turn(&self, data: DataSide) {
         let (mut seen, mut changed) = (Vec::new(), Instant::now());

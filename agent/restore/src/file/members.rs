@@ -154,7 +154,8 @@ fn members_of_file(
         let named = voters.iter().find(|voter| is_same_machine(voter, nameless));
         nameless.name = named.map(|named| named.name.clone()).unwrap_or_default();
     }
-    let flags: Vec<String> = all.iter().map(|member| format!("--member {}", shell_word(pair(member)))).collect();
+    let flags: Vec<String> =
+        all.iter().map(|member| format!("--cluster-member {}", shell_word(pair(member)))).collect();
     Err(OrderError::Unsettled { doubts: doubts.join("; "), flags: flags.join(" ") })
 }
 

@@ -64,22 +64,22 @@ pub enum OrderError {
     #[error(
         "this node's etcd member is {own}, which is not one of the members to restore ({members}). Either the snapshot \
          is from another cluster, or a control-plane node has joined, left or changed its address since the snapshot \
-         was taken. If the snapshot is the right one, create the order file with --member NAME=PEERURL for each \
+         was taken. If the snapshot is the right one, start the restore with --cluster-member NAME=PEERURL for each \
          control-plane node. Add --replace-order if an order file already exists"
     )]
     NotAMember { own: String, members: String },
     #[error(
         "this node's etcd member is {own} in its manifest, but {listed} in the list of members. If the list is right, \
-         correct --initial-advertise-peer-urls in the manifest. If the manifest is right, create the order file with \
-         --member NAME=PEERURL for each control-plane node. Add --replace-order if an order file already exists"
+         correct --initial-advertise-peer-urls in the manifest. If the manifest is right, start the restore with \
+         --cluster-member NAME=PEERURL for each control-plane node. Add --replace-order if an order file already exists"
     )]
     Moved { own: String, listed: String },
     #[error(
         "only {first} creates the order file, so that all control-plane nodes use the same one. Run this command on \
          {first} first, then copy the order file that it writes to this node and pass it with --order. If {first} is \
-         permanently lost, pass --lost {first} and specify every remaining node with --member NAME=PEERURL. The first \
-         of those nodes by name then creates the order file, and {first} must not be started again until its disk is \
-         wiped"
+         permanently lost, pass --lost {first} and specify every remaining node with --cluster-member NAME=PEERURL. \
+         The first of those nodes by name then creates the order file, and {first} must not be started again until its \
+         disk is wiped"
     )]
     NotTheFirst { first: String },
     #[error(
@@ -89,8 +89,8 @@ pub enum OrderError {
     OtherFile { found: String, expected: String },
     #[error(
         "{0} would be left out of the restore. A node that is left out and still has its data would run a second \
-         cluster. Specify every control-plane node with --member NAME=PEERURL, and pass --lost NAME for each member \
-         that is permanently lost or was renamed. For a member without a name, use its peer URL"
+         cluster. Specify every control-plane node with --cluster-member NAME=PEERURL, and pass --lost NAME for each \
+         member that is permanently lost or was renamed. For a member without a name, use its peer URL"
     )]
     LeftOut(String),
     #[error(
@@ -98,11 +98,14 @@ pub enum OrderError {
          specify the current control-plane nodes, each by its etcd member name: {flags}"
     )]
     Unsettled { doubts: String, flags: String },
-    #[error("etcd would reject this list of members: {0}; specify every control-plane node with --member NAME=PEERURL")]
+    #[error(
+        "etcd would reject this list of members: {0}; specify every control-plane node with --cluster-member \
+         NAME=PEERURL"
+    )]
     RefusedByEtcd(String),
     #[error("the snapshot is from an etcd to which nothing was ever written: there is nothing to restore")]
     Empty,
-    #[error("the snapshot lists no members: pass --member NAME=PEERURL for each control-plane node")]
+    #[error("the snapshot lists no members: pass --cluster-member NAME=PEERURL for each control-plane node")]
     NoMembers,
     #[error("the highest revision seen, {0}, is too large: the restored etcd could not start at a higher revision")]
     RevisionTooHigh(i64),

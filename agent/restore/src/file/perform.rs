@@ -13,7 +13,7 @@ use lifeboat_master::data_volume::error::DataVolumeError;
 use lifeboat_master::data_volume::exclusive_access::{FileLock, check_no_open_files, lock_node};
 use lifeboat_master::data_volume::identity::read_placed_cluster;
 use lifeboat_master::data_volume::journal::{JournalFile, begin_journal};
-use lifeboat_master::data_volume::layout::{EtcdDirectories, FileRestoreId, PRIVATE};
+use lifeboat_master::data_volume::layout::{EtcdDirectories, FileRestoreId, PRIVATE, StagingArea};
 use lifeboat_master::data_volume::new_data::{name_old_data, remove_stand_ins};
 use lifeboat_master::host::crash_point::{CrashPoint, crash_point};
 use lifeboat_master::host::crashsafe::{self, sync_directory};
@@ -60,8 +60,12 @@ pub enum FileRestoreOutcome {
 pub fn read_order(path: &Path) -> Result<FileOrder, FileRestoreError> {
     let bytes = none_if_missing(std::fs::read(path)).map_err(FileRestoreError::disk("read", path))?;
     let bytes = bytes.ok_or_else(|| FileRestoreError::NoOrder(path.with_extension("")))?;
+    parse_order(&bytes, path)
+}
+
+pub fn parse_order(bytes: &[u8], path: &Path) -> Result<FileOrder, FileRestoreError> {
     let bad = |source| FileRestoreError::BadOrder { path: path.to_owned(), source };
-    Ok(FileOrderDocument::from_bytes(&bytes).map_err(bad)?.payload)
+    Ok(FileOrderDocument::from_bytes(bytes).map_err(bad)?.payload)
 }
 
 pub fn digest_of(order: &FileOrder, path: &Path) -> Result<String, FileRestoreError> {
@@ -245,7 +249,7 @@ impl<'r> FileRestoreRun<'r> {
     }
 
     fn stage(&self, say: &mut dyn FnMut(&str)) -> Result<(), FileRestoreError> {
-        let Self { job: FileRestoreJob { place, tools, proven, stop }, id, order, digest, trees, .. } = self;
+        let Self { job: FileRestoreJob { place, tools: _, proven, stop }, id, order, digest, trees, .. } = self;
         let file = place.restore_db();
         if !file.symlink_metadata().map_err(FileRestoreError::disk("inspected", &file))?.is_file() {
             return Err(DataVolumeError::Layout(format!("{} is not a regular file", file.display())).into());
@@ -263,11 +267,7 @@ impl<'r> FileRestoreRun<'r> {
         order.check(&place.own, &proven.sha256)?;
         say(&format!("the snapshot file is complete and intact: revision {}", proven.database.revision));
         crash_point(CrashPoint::FileIsProven);
-        let minor = decide_tool(order.snapshot.etcd, tools.server).map_err(FileRestoreError::Version)?;
-        let tool = find_restore_tool(&tools.directory, minor).map_err(FileRestoreError::NoTool)?;
-        let directory = trees.directory();
-        stage_data(&StagingJob { place, directory, file: &file, proven: &proven, order, tool: &tool, stop }, say)?;
-        write_order(&directory.order(), order)?;
+        build_data(self.job, trees.directory(), (&file, &proven), order, say)?;
         trees.stand_in()?;
         Ok(trees.mark_proven()?)
     }
@@ -322,6 +322,37 @@ impl<'r> FileRestoreRun<'r> {
     }
 }
 
+/// Builds and verifies the restored data in `directory`. The old data may be in use.
+pub(super) fn build_data(
+    job: &FileRestoreJob<'_>,
+    directory: &StagingArea,
+    (file, proven): (&Path, &ProvenSnapshot),
+    order: &FileOrder,
+    say: &mut dyn FnMut(&str),
+) -> Result<(), FileRestoreError> {
+    let FileRestoreJob { place, tools, proven: _, stop } = job;
+    let minor = decide_tool(order.snapshot.etcd, tools.server).map_err(FileRestoreError::Version)?;
+    let tool = find_restore_tool(&tools.directory, minor).map_err(FileRestoreError::NoTool)?;
+    stage_data(&StagingJob { place, directory, file, proven, order, tool: &tool, stop }, say)?;
+    write_order(&directory.order(), order)
+}
+
+/// Cancels a restore that is staged or has failed. The caller holds the lock of this node.
+pub fn abort_restore(place: &EtcdDirectories) -> Result<(), FileRestoreError> {
+    for path in [place.restore_db(), place.failed(), place.order()] {
+        crashsafe::remove_file(&path)?;
+    }
+    sync_directory(&place.volume)?;
+    let message = "the restore was cancelled; the old data is unchanged".to_owned();
+    let now = Timestamp::now();
+    let result = FileRestoreResult {
+        completion_time: Some(now),
+        ..FileRestoreResult::begun(FileRestorePhase::Aborted, message, now)
+    };
+    result.write(&place.result())?;
+    Ok(remove_unused_staging(place)?)
+}
+
 /// Room that could not be made changes nothing about how a restore went.
 fn forget_staging(place: &EtcdDirectories) {
     if let Err(error) = remove_unused_staging(place) {
@@ -329,7 +360,7 @@ fn forget_staging(place: &EtcdDirectories) {
     }
 }
 
-fn write_order(path: &Path, order: &FileOrder) -> Result<(), FileRestoreError> {
+pub(super) fn write_order(path: &Path, order: &FileOrder) -> Result<(), FileRestoreError> {
     let bytes = FileOrderDocument::unsigned(order.clone())
         .to_bytes()
         .map_err(|source| FileRestoreError::BadOrder { path: path.to_owned(), source })?;

@@ -251,7 +251,7 @@ mod tests {
             }
         }
         let error = prove(&bytes, true).0.unwrap_err().to_string();
-        assert!(error.contains("a bbolt database of another program") && !error.contains("torn"), "{error}");
+        assert!(error.contains("not an etcd database") && !error.contains("torn"), "{error}");
     }
 
     #[test]
@@ -261,7 +261,7 @@ mod tests {
             for cut in (112..length).step_by(4099).chain([4096, 8192, length / 1024 * 512, length - 1]) {
                 for without_checksum in [false, true] {
                     let error = prove(&bytes[..cut], without_checksum).0.unwrap_err();
-                    assert!(error.to_string().contains("cut off"), "{cut}: {error}");
+                    assert!(error.to_string().contains("truncated"), "{cut}: {error}");
                 }
             }
         }

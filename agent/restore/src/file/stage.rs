@@ -1,7 +1,7 @@
 //! Makes the new data from a proven file, beside the old, with etcd's own tool, and proves what the tool made.
 //! Blocking. The old data is not touched here, and may be in use.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::io::{BufRead, BufReader};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -25,6 +25,8 @@ use super::proof::{ProvenSnapshot, prove_database};
 const TOOL_PATIENCE: Duration = Duration::from_secs(300);
 /// So often the tool is run on a file that was proven: it may have been killed, or have found no memory.
 const TOOL_TRIES: u32 = 3;
+/// How many of its last lines are shown when the tool fails.
+const TOOL_LINES: usize = 100;
 /// The most operations of one transaction that are tried when the tool's own record is looked for.
 const MOST_SUBS: u64 = 1 << 16;
 
@@ -106,8 +108,28 @@ fn run_tool(staging: &StagingJob<'_>, owner: DataOwner, say: &mut dyn FnMut(&str
     watch(&mut child, limit, stop, say)
 }
 
-/// Follows a tool to its end; what it says is passed on, and its last words become the error.
+/// Waits for the tool, and shows its output only if it fails.
 fn watch(
+    child: &mut Child,
+    limit: Duration,
+    stop: &AtomicBool,
+    say: &mut dyn FnMut(&str),
+) -> Result<(), FileRestoreError> {
+    let mut output = VecDeque::new();
+    let result = wait_for_tool(child, limit, stop, &mut |line| {
+        if output.len() == TOOL_LINES {
+            output.pop_front();
+        }
+        output.push_back(line.to_owned());
+    });
+    if result.as_ref().is_err_and(FileRestoreError::is_tool_failure) {
+        output.iter().for_each(|line| say(line));
+    }
+    result
+}
+
+/// Passes each line of the tool's output to `say`. The last line becomes part of the error.
+fn wait_for_tool(
     child: &mut Child,
     limit: Duration,
     stop: &AtomicBool,
@@ -225,4 +247,23 @@ pub struct RestoreTools {
     pub directory: PathBuf,
     /// The version of etcd that will run the data, where it is known.
     pub server: Option<lifeboat_master::host::tools::EtcdMinorVersion>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_output_of_the_tool_is_shown_only_if_it_fails() {
+        for (code, expected) in [(0, &[][..]), (1, &["first", "last"])] {
+            let mut command = std::process::Command::new("sh");
+            command.args(["-c", &format!("echo first; echo last; exit {code}")]).stdout(Stdio::piped());
+            let (mut child, mut shown) = (command.spawn().unwrap(), Vec::new());
+            let stop = AtomicBool::new(false);
+            let result = watch(&mut child, TOOL_PATIENCE, &stop, &mut |line| shown.push(line.to_owned()));
+            child.wait().unwrap();
+            assert_eq!(result.is_ok(), code == 0);
+            assert_eq!(shown, expected);
+        }
+    }
 }

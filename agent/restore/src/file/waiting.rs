@@ -7,9 +7,16 @@ use lifeboat_protocol::file::PendingRestore;
 
 use super::error::FileRestoreError;
 use super::perform::read_pending;
+use super::prepared::record_link;
+
+pub const FILE_RESTORE_IN_PROGRESS: &str = "a restore from a file is in progress on this node. To continue it, repeat \
+    the `lifeboat restore` command that started it. To cancel it, run `lifeboat restore cancel`";
 
 /// A restore by file, or a re-initialisation, that is not over on this volume, in words.
 pub fn find_pending_operation(place: &EtcdDirectories) -> Result<Option<String>, FileRestoreError> {
+    if record_link(place).exists() {
+        return Ok(Some(FILE_RESTORE_IN_PROGRESS.to_owned()));
+    }
     if is_rejoining(place) {
         return Ok(Some(
             "this node's etcd member is being re-initialised: wait until that has finished (check with `lifeboat etcd \

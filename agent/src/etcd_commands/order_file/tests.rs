@@ -93,7 +93,7 @@ async fn masters_that_a_file_does_not_name_are_named_before_any_order_is_minted(
     let order = file.with_added_extension("order");
     let (code, words) = first.restore(&file, &[]).await;
     assert!(
-        code == 4 && words.contains("http://10.0.0.11:2380") && words.contains("--member NAME="),
+        code == 4 && words.contains("http://10.0.0.11:2380") && words.contains("--cluster-member NAME="),
         "{code}: {words}"
     );
     assert!(!order.exists() && !first.data().join("restore.db").exists() && !first.data().join("member/snap").exists());
@@ -156,7 +156,7 @@ async fn a_member_that_was_removed_long_ago_is_no_master_unless_somebody_says_so
     let master = StoppedMaster::new("master-0", "registry.k8s.io/etcd:3.6.6-0");
     let file = master.bring("members-gone-long-ago", "/root/etcd.db");
     let (code, words) = master.restore(&file, &[]).await;
-    assert!(code == 4 && words.contains("zz-gone") && words.contains("--member master-0="), "{code}: {words}");
+    assert!(code == 4 && words.contains("zz-gone") && words.contains("--cluster-member master-0="), "{code}: {words}");
     let (code, words) = master.restore(&file, &[&master.flag()]).await;
     assert_eq!(code, 0, "{words}");
     see_one_cluster(&[master]).await;
@@ -197,8 +197,15 @@ async fn a_file_newer_than_the_etcd_here_is_refused_whatever_the_image_is_called
         std::fs::File::options().write(true).open(&data).unwrap().set_len(length - 32).unwrap();
         let gone = ["--lost=http://10.0.0.11:2380", "--lost=http://10.0.0.12:2380", "--allow-other-cluster=none"];
         let (code, words) = restore(&gone).await;
-        assert!(code == 4 && words.contains("this master runs etcd 3.5"), "{code}: {words}");
+        assert!(code == 4 && words.contains("this node runs etcd 3.5"), "{code}: {words}");
         let (code, words) = restore(&[&gone[..], &["--etcd-version=3.6"]].concat()).await;
         assert_eq!(code, 0, "{words}");
     }
+}
+
+#[test]
+fn a_snapshot_that_is_passed_as_the_restore_request_is_refused_without_being_read() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    file.as_file().set_len(1 << 30).unwrap();
+    assert_eq!(super::read_named_order(file.path()).unwrap_err().exit_code(), 4);
 }

@@ -53,7 +53,10 @@ fn is_refused(chosen: Result<String, String>, words: &[&str]) {
 fn voters_are_those_of_conf_state_whatever_their_entries_say() {
     // As etcd 3.5.16 leaves masters that joined.
     let joined = database(&[listed(1, "m0", A), learner(2, "", B), learner(3, "", C)], Some(&[1, 2, 3]));
-    is_refused(chosen(&joined, None, &[], &[]), &[B, C, "--member m0=https://a:2380", "--member NAME=https://b:2380"]);
+    is_refused(
+        chosen(&joined, None, &[], &[]),
+        &[B, C, "--cluster-member m0=https://a:2380", "--cluster-member NAME=https://b:2380"],
+    );
     let all = [member("m0", A), member("m1", B), member("m2", C)];
     assert_eq!(chosen(&joined, None, &all, &[]).unwrap(), "m0=https://a:2380 m1=https://b:2380 m2=https://c:2380");
     is_refused(chosen(&joined, None, &all[..2], &[]), &[C, "second cluster"]);
@@ -68,7 +71,7 @@ fn who_is_listed_and_has_no_vote_is_asked_about() {
     let gone = database(&[listed(99, "zz-gone", C), listed(1, "m0", A)], Some(&[1]));
     is_refused(
         chosen(&gone, Some(&gone), &[], &[]),
-        &["zz-gone", "non-voting", "member name: --member m0=https://a:2380"],
+        &["zz-gone", "non-voting", "member name: --cluster-member m0=https://a:2380"],
     );
     for answer in [chosen(&gone, None, &[member("m0", A)], &[]), chosen(&gone, None, &[], &["zz-gone"])] {
         assert_eq!(answer.unwrap(), "m0=https://a:2380");
@@ -83,7 +86,7 @@ fn where_nobody_knows_who_votes_the_list_is_asked_about() {
     let old = database(&[listed(1, "m0", A), listed(2, "m1", B)], None);
     is_refused(
         chosen(&old, None, &[], &[]),
-        &["which members vote", "--member m0=https://a:2380 --member m1=https://b:2380"],
+        &["which members vote", "--cluster-member m0=https://a:2380 --cluster-member m1=https://b:2380"],
     );
     assert!(chosen(&old, None, &[member("m0", A), member("m1", B)], &[]).is_ok());
     is_refused(chosen(&old, None, &[member("m0", A)], &[]), &["m1 would be left out"]);
@@ -94,13 +97,13 @@ fn what_this_masters_etcd_knew_last_is_held_against_the_file() {
     let two = database(&[listed(1, "m0", A), listed(2, "m1", B)], Some(&[1, 2]));
     let three = database(&[listed(1, "m0", A), listed(2, "m1", B), listed(3, "m2", C)], Some(&[1, 2, 3]));
     let moved = database(&[listed(1, "m0", A), listed(2, "m1", C)], Some(&[1, 2]));
-    is_refused(chosen(&two, Some(&three), &[], &[]), &["--member m2=https://c:2380"]);
+    is_refused(chosen(&two, Some(&three), &[], &[]), &["--cluster-member m2=https://c:2380"]);
     is_refused(chosen(&two, Some(&three), &[member("m0", A), member("m1", B)], &[]), &["m2 would be left out"]);
     is_refused(chosen(&three, Some(&two), &[], &[]), &["lists different members"]);
     assert_eq!(chosen(&three, Some(&two), &[], &["m2"]), chosen(&two, None, &[], &[]));
     is_refused(
         chosen(&two, Some(&moved), &[], &[]),
-        &["member name: --member m0=https://a:2380 --member m1=https://c:2380"],
+        &["member name: --cluster-member m0=https://a:2380 --cluster-member m1=https://c:2380"],
     );
     // Restored since: other ids, the same members. And an etcd without data tells nothing.
     let again = database(&[listed(7, "m1", B), listed(8, "m0", A)], Some(&[7, 8]));

@@ -57,7 +57,7 @@ fn only_the_first_member_mints_so_there_is_one_order() {
 fn a_node_that_is_no_member_is_refused_unless_the_administrator_names_the_members() {
     for stranger in [own("m0", "https://elsewhere:2380"), own("m9", "https://a:2380")] {
         let words = minted(&stranger, &[], None).unwrap_err().to_string();
-        assert!(words.contains("m0=https://a:2380") && words.contains("--member"), "{words}");
+        assert!(words.contains("m0=https://a:2380") && words.contains("--cluster-member"), "{words}");
     }
     let given = [MemberAddress { name: "n0".into(), peer_urls: vec!["https://new:2380".into()] }];
     let lost = ["m0", "m1"].map(str::to_owned);

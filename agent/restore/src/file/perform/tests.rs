@@ -8,7 +8,7 @@ use lifeboat_etcd::status::EtcdClusterId;
 use lifeboat_master::data_volume::command_result::{CommandOutcome, CommandResult};
 use lifeboat_master::data_volume::directories::{inode_number, rename_durably};
 use lifeboat_master::data_volume::exclusive_access::lock_database;
-use lifeboat_master::data_volume::layout::{MemberAddress, StagingArea};
+use lifeboat_master::data_volume::layout::MemberAddress;
 use lifeboat_master::data_volume::member_run::open_runs;
 use lifeboat_master::host::tools::EtcdMinorVersion;
 use rustix::fs::RenameFlags;
@@ -17,6 +17,7 @@ use sha2::Digest;
 use super::*;
 use crate::file::members::{MemberSources, StoredMembership};
 use crate::file::order::{FileOrderInput, OrderSnapshot, create_order};
+use crate::file::prepared::{discard_prepared, is_prepared, prepare_data, prepared_file, submit_prepared};
 use crate::host_restores::highest_served::highest_served;
 use crate::host_restores::kept_data::kept_paths;
 
@@ -279,7 +280,7 @@ async fn a_restore_that_cannot_be_done_leaves_the_data_and_holds_until_a_human_a
             &|| order_of(&|snapshot| snapshot.sha256 = "00".into()),
             "every control-plane node needs the same snapshot file",
         ),
-        (&|| order_of(&|snapshot| snapshot.etcd = EtcdMinorVersion::parse("3.9")), "no etcdutl of etcd 3.9"),
+        (&|| order_of(&|snapshot| snapshot.etcd = EtcdMinorVersion::parse("3.9")), "no etcdutl for etcd 3.9"),
     ];
     for (spoil, words) in cases {
         bench.put(&file, &order);
@@ -321,6 +322,36 @@ async fn a_running_etcd_keeps_its_data() {
     let words = bench.perform().unwrap_err().to_string();
     assert!(words.contains("etcd runs on this data"), "{words}");
     assert_eq!(std::fs::read(bench.place.database()).unwrap(), b"x");
+}
+
+#[tokio::test]
+async fn data_that_is_prepared_beside_a_running_etcd_is_used_only_after_it_is_submitted() {
+    let (mut bench, file, order) = FileRestoreFixture::with_order("3.6").await;
+    std::fs::create_dir_all(bench.place.member().join("snap")).unwrap();
+    std::fs::write(bench.place.database(), "old").unwrap();
+    let etcd = lock_database(&bench.place.database()).unwrap();
+    let proven = prove_snapshot(&file, &bench.stop, |_| Ok(())).unwrap();
+    let prepare = || {
+        std::fs::copy(&file, prepared_file(&bench.place)).unwrap();
+        let job = FileRestoreJob { place: &bench.place, tools: &bench.tools, proven: None, stop: &bench.stop };
+        prepare_data(&job, &proven, &order, &mut |_| {}).unwrap();
+    };
+    prepare();
+    // What the supervisor does if etcd restarts now.
+    assert!(matches!(bench.perform(), Ok(FileRestoreOutcome::Nothing)));
+    discard_prepared(&bench.place).unwrap();
+    assert!(!is_prepared(&bench.place) && std::fs::read_dir(bench.place.own_directory()).unwrap().count() == 0);
+    assert_eq!(std::fs::read(bench.place.database()).unwrap(), b"old");
+    prepare();
+    drop(etcd);
+    for _ in 0..2 {
+        submit_prepared(&bench.place, &order).unwrap();
+    }
+    // Without etcdutl, only the prepared data can be used.
+    bench.tools.directory = bench.dir.path().join("no-tools");
+    assert!(matches!(bench.perform(), Ok(FileRestoreOutcome::Restored { .. })));
+    assert_eq!(read_placed_cluster(&bench.place).unwrap(), Some(order.cluster_id()));
+    assert!(!is_prepared(&bench.place));
 }
 
 fn some_order() -> FileOrder {
