@@ -16,7 +16,7 @@ mod kublr_result;
 mod order_file;
 mod output;
 mod pod;
-mod reinitialize;
+pub mod reinitialize;
 mod restore;
 mod staging;
 mod status;
@@ -54,7 +54,8 @@ pub enum EtcdCommand {
     Restore(restore::EtcdRestoreArguments),
     /// Show what a backup file contains, and whether it can be restored. Works on any machine.
     Inspect(inspect::InspectArguments),
-    /// Repair this node's etcd member: it leaves the cluster, rejoins, and gets its data from the other members.
+    /// Repair this node's etcd member without asking for confirmation. The same as `lifeboat member repair`.
+    #[command(hide = true)]
     Reinitialize(reinitialize::ReinitializeArguments),
     /// Show whether etcd is running on this node, how it is configured, and the last restore.
     Status(status::EtcdStatusArguments),
@@ -135,6 +136,17 @@ impl From<HostRestoreError> for CommandError {
 }
 
 impl CommandError {
+    /// Appends the doctor's advice, and keeps the exit code.
+    pub fn with_advice(self, advice: Option<String>) -> Self {
+        let Some(advice) = advice else { return self };
+        let message = format!("{self}\n\n{advice}");
+        match self.exit_code() {
+            3 => Self::TimedOut(message),
+            4 => Self::Refused(message),
+            _ => Self::Failed(message),
+        }
+    }
+
     pub fn exit_code(&self) -> u8 {
         match self {
             Self::Archive(error) => error.exit_code(),

@@ -8,13 +8,15 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use lifeboat_archives::archive::progress::TaskProgress;
+use lifeboat_archives::backup::BackupError;
 use lifeboat_archives::manifest::alarms::{alarm_kinds, alarms_in};
 use lifeboat_archives::partial_file;
 use lifeboat_archives::snapshot_file::{SaveError, SaveOptions, save_snapshot};
+use lifeboat_cli::time::parse_seconds;
 use lifeboat_crds::BackupId;
 use lifeboat_crds::backup::VerificationLevel;
 use lifeboat_crds::manifest::ManifestObject;
-use lifeboat_etcd::error::EtcdError;
+use lifeboat_etcd::error::{EtcdError, EtcdErrorClass};
 use lifeboat_master::data_volume::identity::{ClusterEvidence, read_cluster_marks};
 use lifeboat_master::host::dated_name::{TIME, has_time, insert_time, matches_dated_name};
 use lifeboat_master::host::shell_words::shell_path;
@@ -27,6 +29,7 @@ use super::CommandError;
 use super::backup_report::BackupReport;
 use super::output::{OutputFormat, ProgressLine, print_report};
 use super::upload::{BackupLocationArguments, upload_backup};
+use crate::doctor::advice;
 
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
@@ -48,10 +51,10 @@ pub struct EtcdBackupArguments {
     /// when quorum is lost. Requires --file.
     #[arg(long, requires = "file")]
     without_leader: bool,
-    /// Timeout for reading the snapshot from etcd, in seconds (default 90). A slow read makes etcd's database grow. If
-    /// you set it together with --file, it also covers writing to the disk.
-    #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
-    transfer_seconds: Option<u64>,
+    /// Timeout for reading the snapshot from etcd, such as 5m (default 90s). A slow read makes etcd's database grow.
+    /// If you set it together with --file, it also covers writing to the disk.
+    #[arg(long, alias = "transfer-seconds", value_name = "DURATION", value_parser = parse_timeout)]
+    transfer_timeout: Option<u64>,
     /// Print nothing on success. Useful with cron, which sends all output by mail.
     #[arg(short, long)]
     quiet: bool,
@@ -64,13 +67,25 @@ pub struct EtcdBackupArguments {
 
 /// Flags of `backup create`.
 #[derive(Debug, clap::Args)]
-#[command(group = clap::ArgGroup::new("place").required(true).args(["location"]))]
 pub struct BackupCreateArguments {
+    /// Name of the backup in the location.
+    #[arg(value_name = "NAME", conflicts_with = "file")]
+    backup_name: Option<String>,
+    /// Write a snapshot file instead of using a location. An existing file is never overwritten. `{time}` in the name
+    /// is replaced by the time in UTC.
+    #[arg(long)]
+    file: Option<PathBuf>,
     #[command(flatten)]
     location: BackupLocationArguments,
-    /// Timeout for reading the snapshot from etcd, in seconds (default 90). A slow read makes etcd's database grow.
-    #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
-    transfer_seconds: Option<u64>,
+    /// Take the snapshot even if the member has no leader. Use this when quorum is lost. Requires --file.
+    #[arg(long, requires = "file")]
+    without_leader: bool,
+    /// Timeout for reading the snapshot from etcd, such as 5m (default 90s). A slow read makes etcd's database grow.
+    #[arg(long, alias = "transfer-seconds", value_name = "DURATION", value_parser = parse_timeout)]
+    transfer_timeout: Option<u64>,
+    /// Has no effect: the command always waits for the backup.
+    #[arg(long = "wait", hide = true)]
+    _wait: bool,
     /// Print nothing on success. Useful with cron, which sends all output by mail.
     #[arg(short, long)]
     quiet: bool,
@@ -83,17 +98,28 @@ pub struct BackupCreateArguments {
 
 impl From<BackupCreateArguments> for EtcdBackupArguments {
     fn from(arguments: BackupCreateArguments) -> Self {
-        let BackupCreateArguments { location, transfer_seconds, quiet, output, node } = arguments;
-        Self { file: None, keep_last: None, location, without_leader: false, transfer_seconds, quiet, output, node }
+        let BackupCreateArguments {
+            backup_name,
+            file,
+            mut location,
+            without_leader,
+            transfer_timeout,
+            _wait,
+            quiet,
+            output,
+            node,
+        } = arguments;
+        location.backup_name = backup_name;
+        Self { file, keep_last: None, location, without_leader, transfer_timeout, quiet, output, node }
     }
 }
 
 /// Longest that etcd is read where nobody says it.
 const TRANSFER: u64 = 90;
 
-fn parse_seconds(text: &str) -> Result<u64, String> {
-    let seconds = text.parse().ok().filter(|&seconds| seconds > 0);
-    seconds.ok_or_else(|| "specify a number of seconds, such as 300 for five minutes".to_owned())
+fn parse_timeout(text: &str) -> Result<u64, String> {
+    let seconds = parse_seconds(text).ok().filter(|&seconds| seconds > 0);
+    seconds.ok_or_else(|| "specify a duration of at least one second, such as 90s or 5m".to_owned())
 }
 
 pub async fn run(
@@ -101,7 +127,7 @@ pub async fn run(
     out: &mut (dyn Write + Send),
     cancel: &CancellationToken,
 ) -> Result<(), CommandError> {
-    let EtcdBackupArguments { file, keep_last, location, without_leader, transfer_seconds, quiet, output, node } =
+    let EtcdBackupArguments { file, keep_last, location, without_leader, transfer_timeout, quiet, output, node: given } =
         arguments;
     if file.is_some() && location.is_typed() {
         return Err(CommandError::Refused("pass --file or --location, not both".to_owned()));
@@ -110,16 +136,16 @@ pub async fn run(
     let node = tokio::select! {
         biased;
         () = cancel.cancelled() => return Err(SaveError::Stopped.into()),
-        node = LocalMaster::discover(node) => node?,
+        node = LocalMaster::discover(given.clone()) => node?,
     };
     let progress = Arc::new(TaskProgress::default());
     let shown = tokio::spawn(show(Arc::clone(&progress)));
-    let taken = match (target, &location.location) {
-        (Some(target), _) => {
-            let transfer = Duration::from_secs(transfer_seconds.unwrap_or(TRANSFER));
+    let taken = match target {
+        Some(target) => {
+            let transfer = Duration::from_secs(transfer_timeout.unwrap_or(TRANSFER));
             let save = SaveOptions { transfer, require_leader: !without_leader };
             let saved = save_file(&node, target, save, &progress, cancel);
-            match transfer_seconds {
+            match transfer_timeout {
                 Some(_) => {
                     tokio::time::timeout(transfer, saved).await.unwrap_or_else(|_| Err(late(&progress, transfer)))
                 }
@@ -129,17 +155,21 @@ pub async fn run(
                 }),
             }
         }
-        (None, Some(path)) => {
-            let seconds = i64::try_from(transfer_seconds.unwrap_or(TRANSFER)).unwrap_or(i64::MAX);
+        None => {
+            let seconds = i64::try_from(transfer_timeout.unwrap_or(TRANSFER)).unwrap_or(i64::MAX);
             let limits = |_: &BackupId, object: &mut ManifestObject| object.spec.limits.transfer_seconds = seconds;
-            upload_backup(&node, path, &location, limits, &progress, cancel).await
+            upload_backup(&node, &location, limits, &progress, cancel).await
         }
-        (None, None) => Err(CommandError::Refused("pass --file or --location".to_owned())),
     };
     shown.abort();
     // Its line is gone then.
     let _ = shown.await;
-    let taken = taken?;
+    let taken = match taken {
+        Err(error) if is_member_at_fault(&error) || node.view.endpoint.is_none() => {
+            return Err(error.with_advice(cancel.run_until_cancelled(advice(&given)).await.flatten()));
+        }
+        taken => taken?,
+    };
     if !quiet {
         return Ok(print_report(out, output, &taken.words(), &taken)?);
     }
@@ -147,6 +177,19 @@ pub async fn run(
         let _ = writeln!(std::io::stderr(), "lifeboat: {words}");
     }
     Ok(())
+}
+
+/// Whether the backup failed because of etcd, and not because of the file or the location.
+fn is_member_at_fault(error: &CommandError) -> bool {
+    let of_etcd = |error: &EtcdError| matches!(error.class(), EtcdErrorClass::Unavailable | EtcdErrorClass::Access);
+    match error {
+        CommandError::Etcd(error) | CommandError::Save(SaveError::Etcd(error)) => of_etcd(error),
+        CommandError::Backup(error) => match &**error {
+            BackupError::Etcd(error) => of_etcd(error),
+            error => matches!(error, BackupError::NoMember(_) | BackupError::UnsoundFile(_)),
+        },
+        _ => false,
+    }
 }
 
 fn late(progress: &TaskProgress, limit: Duration) -> CommandError {
@@ -157,7 +200,7 @@ fn late(progress: &TaskProgress, limit: Duration) -> CommandError {
         None => "etcd had sent nothing".to_owned(),
     };
     CommandError::Failed(format!(
-        "the backup did not finish within {seconds} s, and no file was created: {read}. Increase --transfer-seconds, \
+        "the backup did not finish within {seconds} s, and no file was created: {read}. Increase --transfer-timeout, \
          or find out why etcd or the disk is slow"
     ))
 }

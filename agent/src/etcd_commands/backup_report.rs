@@ -70,7 +70,7 @@ impl BackupReport {
             (Some(file), _) => (file.display().to_string(), "Keep a copy on another machine.".to_owned()),
             (None, archive) => {
                 let id = self.backup_id.clone().unwrap_or_default();
-                (archive.clone().unwrap_or_default(), format!("See `lifeboat backup describe {id} --location FILE`."))
+                (archive.clone().unwrap_or_default(), format!("See `lifeboat backup describe {id}`."))
             }
         };
         let (size, sha256) = (Quantity::human(self.size_bytes), &self.sha256);

@@ -67,7 +67,7 @@ async fn a_copy_of_a_stopped_etcds_database_is_restored_upon_a_flag_and_served()
         assert!(code == 4 && words.contains("--skip-hash-check"), "{line} {code}: {words}");
         let half = put(&master.0, "/root/half", &copy[..40_960]);
         let (code, words) = restore(&master, &half, &[lost, "--skip-hash-check"]).await;
-        assert!(code == 4 && words.contains("cut off"), "{line} {code}: {words}");
+        assert!(code == 4 && words.contains("truncated"), "{line} {code}: {words}");
         let (code, words) = restore(&master, &file, &[lost, "--skip-hash-check"]).await;
         assert_eq!(code, 0, "{line}: {words}");
         let server = RealEtcd::start_on(line, &master.0.path(VOLUME)).await;

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use lifeboat_cli::time::parse_seconds;
 use lifeboat_crds::order::RestoreId;
 use lifeboat_master::data_volume::command_result::{CommandOutcome, CommandResult, REINITIALIZE};
 use lifeboat_master::data_volume::layout::EtcdDirectories;
@@ -26,6 +27,7 @@ use tokio_util::sync::CancellationToken;
 use super::CommandError;
 use super::output::{OutputFormat, print_report};
 use super::restore::describe_pending_restore;
+use crate::doctor::advice;
 
 /// Flags of `etcd reinitialize`.
 #[derive(Debug, clap::Args)]
@@ -35,25 +37,32 @@ pub struct ReinitializeArguments {
     wait: bool,
     /// How long to wait, in seconds. After that, the command exits with code 3 and the repair continues in the
     /// background.
-    #[arg(long, default_value_t = 900, value_name = "SECONDS")]
+    #[arg(long, default_value_t = 900, value_name = "SECONDS", value_parser = parse_seconds)]
     timeout: u64,
+    #[command(flatten)]
+    repair: RepairOptions,
+}
+
+/// Flags that `member repair` and `etcd reinitialize` share.
+#[derive(Debug, clap::Args)]
+pub struct RepairOptions {
     /// Client URL of another etcd member. Use it if this node has lost its member list. Can be repeated.
     #[arg(long = "endpoint", value_name = "URL")]
-    endpoints: Vec<String>,
+    pub endpoints: Vec<String>,
     /// Continue even if this node cannot reach any other member, for example because it cannot resolve their names. Use
     /// this only if you know that all other members are healthy. Applies to Kublr's own etcd pod; Lifeboat's supervisor
     /// always checks the other members itself.
     #[arg(long)]
-    no_quorum_check: bool,
+    pub no_quorum_check: bool,
     /// Repair the member again, even if it was repaired within the last 15 minutes and is a voting member. Without this
     /// flag, the earlier result is shown.
     #[arg(long)]
-    again: bool,
+    pub again: bool,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t)]
-    output: OutputFormat,
+    pub output: OutputFormat,
     #[command(flatten)]
-    node: NodeArguments,
+    pub node: NodeArguments,
 }
 
 /// The output if the command does not wait. If it waits, the output is the content of `command-result`.
@@ -71,30 +80,61 @@ pub async fn run(
     out: &mut (dyn Write + Send),
     cancel: &CancellationToken,
 ) -> Result<(), CommandError> {
-    let ReinitializeArguments { wait, timeout, endpoints, no_quorum_check, again, output, node: given } = arguments;
-    let node = LocalMaster::discover(given.clone()).await?;
-    if !again
+    let ReinitializeArguments { wait, timeout, repair: options } = arguments;
+    match repair(&options, wait.then_some(timeout), out, cancel).await {
+        Err(error) if error.exit_code() == 4 => {
+            Err(error.with_advice(cancel.run_until_cancelled(advice(&options.node)).await.flatten()))
+        }
+        result => result,
+    }
+}
+
+/// Prints the result of a repair that has just finished, so that a repeated command does not start another one.
+/// Returns whether there was such a result.
+pub async fn print_recent_result(
+    node: &LocalMaster,
+    options: &RepairOptions,
+    out: &mut (dyn Write + Send),
+) -> Result<bool, CommandError> {
+    if !options.again
         && let Ok(place) = node.place()
         && !is_under_way(&place)?
-        && let Some(done) = find_recent_result(&node, &place).await
+        && let Some(done) = find_recent_result(node, &place).await
     {
         let words = format!(
             "{} (this is the result of an earlier repair; pass --again to repeat the repair)\n",
             in_words(&done)
         );
-        return Ok(print_report(out, output, &words, &done)?);
+        print_report(out, options.output, &words, &done)?;
+        return Ok(true);
     }
+    Ok(false)
+}
+
+/// Starts the repair without asking, or continues the one in progress. Without `wait_seconds`, it returns at once.
+pub async fn repair(
+    options: &RepairOptions,
+    wait_seconds: Option<u64>,
+    out: &mut (dyn Write + Send),
+    cancel: &CancellationToken,
+) -> Result<(), CommandError> {
+    let node = LocalMaster::discover(options.node.clone()).await?;
+    if print_recent_result(&node, options, out).await? {
+        return Ok(());
+    }
+    let (endpoints, output) = (options.endpoints.clone(), options.output);
     let begun = Timestamp::now();
     let work = if node.reads_control_files() {
-        BegunWork::Command(give_command(&node, endpoints, no_quorum_check, wait).await?)
+        BegunWork::Command(give_command(&node, endpoints, options.no_quorum_check, wait_seconds.is_some()).await?)
     } else {
-        BegunWork::Run(begin_run(given, endpoints, begun).await?)
+        BegunWork::Run(begin_run(options.node.clone(), endpoints, begun).await?)
     };
-    if !wait {
+    let Some(timeout) = wait_seconds else {
         let (words, receipt) = work.receipt(node.discovery().is_supervised);
         return Ok(print_report(out, output, &words, &receipt)?);
-    }
-    let deadline = Instant::now() + Duration::from_secs(timeout);
+    };
+    // A larger value would overflow the clock.
+    let deadline = Instant::now() + Duration::from_secs(timeout.min(u32::MAX.into()));
     let result = loop {
         if let Some(result) = work.result(begun)? {
             break result;
@@ -198,7 +238,7 @@ async fn give_command(
     }
     if !write_command(&place, &endpoints)? && !waits {
         return Err(CommandError::Refused(format!(
-            "{} already exists: an earlier command has not finished; see `lifeboat etcd status`",
+            "{} already exists: an earlier command has not finished; see `lifeboat doctor`",
             place.command().display()
         )));
     }

@@ -48,6 +48,8 @@ fn generate() -> Value {
         "etcd inspect": generator.subschema_for::<InspectedFile>(),
         "etcd reinitialize": generator.subschema_for::<ReinitializeReceipt>(),
         "etcd reinitialize --wait": command_result,
+        "member repair": command_result,
+        "member repair --detach": generator.subschema_for::<ReinitializeReceipt>(),
         "etcd status": status,
         "etcd validate": status,
         "kit": kit,

@@ -18,6 +18,8 @@ use serde::Serialize;
 
 use super::CommandError;
 use super::output::{OutputFormat, print_report};
+use crate::doctor::diagnose;
+use crate::doctor::diagnosis::{Diagnosis, DiagnosisName};
 
 /// Flags of both.
 #[derive(Debug, clap::Args)]
@@ -58,6 +60,12 @@ pub(super) struct EtcdStatusReport<'s> {
     restore_obstacle: Option<String>,
     /// Problems that prevent backups or restores on this node. Empty if there are none.
     incomplete: Vec<String>,
+    /// What `lifeboat doctor` finds. Absent for `etcd validate`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    diagnosis: Option<DiagnosisName>,
+    /// The commands that `lifeboat doctor` suggests. Some have a condition, which only its text states.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    commands: Option<Vec<String>>,
 }
 
 #[derive(Serialize, schemars::JsonSchema)]
@@ -94,27 +102,27 @@ pub async fn run(
     depth: StatusDepth,
     out: &mut (dyn Write + Send),
 ) -> Result<(), CommandError> {
-    let EtcdStatusArguments { output, node } = arguments;
-    let node = LocalMaster::discover(node).await?;
+    let EtcdStatusArguments { output, node: given } = arguments;
+    let node = LocalMaster::discover(given.clone()).await?;
     let found = node.discovery();
     let held = GuardDirectory::below(&node.state_dir).held().ok().flatten().map(|held| held.words);
     let problems = found.problems.iter().chain(&found.restore_problems).cloned();
     let mut incomplete: Vec<String> = held.into_iter().chain(problems).collect();
     incomplete.extend(super::pod::is_missing(&node));
     incomplete.extend(found.forces_new_cluster.clone());
-    let etcd = match depth {
-        StatusDepth::Files => None,
-        StatusDepth::Whole => match ask(&node).await {
-            Ok((status, denied)) => {
-                incomplete.extend(denied.map(|error| error.to_string()));
-                Some(shown(&status))
-            }
-            Err(Some(error)) => {
-                incomplete.push(error.to_string());
-                None
-            }
-            Err(None) => None,
-        },
+    let (asked, diagnosis) = match depth {
+        StatusDepth::Files => (Err(None), None),
+        StatusDepth::Whole => tokio::join!(ask(&node), async { Some(diagnose(&given).await) }),
+    };
+    let etcd = match asked {
+        Ok((status, denied)) => {
+            incomplete.extend(denied.map(|error| error.to_string()));
+            Some(shown(&status))
+        }
+        Err(error) => {
+            incomplete.extend(error.map(|error| error.to_string()));
+            None
+        }
     };
     let volume = found.volume.as_ref().map(|path| node.options.root.resolve(path));
     let place = node.place().ok();
@@ -130,13 +138,22 @@ pub async fn run(
         last_command: place.as_ref().and_then(|place| CommandResult::read(&place.command_result()).ok().flatten()),
         restore_obstacle: restore_obstacle(found),
         incomplete: incomplete.clone(),
+        diagnosis: diagnosis.as_ref().map(|diagnosis| diagnosis.name),
+        commands: diagnosis.as_ref().map(Diagnosis::commands),
     };
-    let mut text = serde_norway::to_string(&shown).map_err(std::io::Error::other)?;
+    let mut text = diagnosis.as_ref().map(as_comments).unwrap_or_default();
+    text += &serde_norway::to_string(&shown).map_err(std::io::Error::other)?;
     if depth == StatusDepth::Whole {
         text += &format!("{}\n", summary(shown.etcd.as_ref(), node.view.endpoint.is_some()));
     }
     print_report(out, output, &text, &shown)?;
     if incomplete.is_empty() { Ok(()) } else { Err(CommandError::Refused(incomplete.join("; "))) }
+}
+
+/// The doctor's verdict and advice as YAML comments.
+fn as_comments(diagnosis: &Diagnosis) -> String {
+    let text = diagnosis.advice().unwrap_or_else(|| diagnosis.finding.clone());
+    text.lines().map(|line| format!("# {line}\n")).collect()
 }
 
 /// Whether etcd is alive: what most people ask. A comment, so that all of it is YAML.

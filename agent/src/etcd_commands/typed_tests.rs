@@ -14,8 +14,9 @@ use super::{run_node_command, run_pod_action};
 use crate::cli::{LifeboatCli, LifeboatCommand};
 
 pub(super) const MANIFESTS: &str = "/etc/kubernetes/manifests";
-/// Nothing listens there, and without TLS no certificate is asked for.
-const OWN_ETCD: (&str, &str) = ("https://127.0.0.1:2379", "http://127.0.0.1:1");
+/// Moves all members to closed loopback ports, because refusals contact them. Without TLS, no certificate is needed.
+const NOTHING_LISTENS: [(&str, &str); 3] =
+    [("https://127.0.0.1:2379", "http://127.0.0.1:1"), ("//10.0.0.", "//127.0.0."), (":2380", ":1")];
 
 pub(super) struct MasterFixture(tempfile::TempDir);
 
@@ -64,7 +65,7 @@ impl MasterFixture {
 
 #[tokio::test]
 async fn a_command_that_nobody_takes_is_not_waited_for_beyond_the_time_given() {
-    let master = MasterFixture::new("kubeadm/v1.35-supervised/etcd.yaml", &[OWN_ETCD], "/var/lib/etcd");
+    let master = MasterFixture::new("kubeadm/v1.35-supervised/etcd.yaml", &NOTHING_LISTENS, "/var/lib/etcd");
     let command = master.path("/var/lib/etcd/command");
     let reinitialize = ["etcd", "reinitialize", "--wait", "--timeout=0"];
     // Given again, it is waited for again.
@@ -83,7 +84,9 @@ async fn kublrs_pod_is_told_to_reinitialise_where_nobody_answers_only_if_somebod
     let changes = [
         ("https://0.0.0.0:2379", "http://0.0.0.0:1"),
         ("//etcd0.kublr.local", "//127.0.0.2"),
+        ("//etcd1.kublr.local", "//127.0.0.4"),
         ("//etcd2.kublr.local", "//127.0.0.3"),
+        (":2380", ":1"),
     ];
     let master = MasterFixture::new("kublr/etcd.manifest", &changes, "/mnt/master-pd/etcd");
     master.write("/etc/kublr/daemon.yaml", "etcd_storage: {path: /mnt/master-pd/etcd}\n");
@@ -98,7 +101,7 @@ async fn kublrs_pod_is_told_to_reinitialise_where_nobody_answers_only_if_somebod
 
 #[tokio::test]
 async fn no_file_is_staged_where_etcds_pod_does_not_look_for_it() {
-    let master = MasterFixture::new("kubeadm/v1.35/etcd.yaml", &[OWN_ETCD], "/var/lib/etcd");
+    let master = MasterFixture::new("kubeadm/v1.35/etcd.yaml", &NOTHING_LISTENS, "/var/lib/etcd");
     let (code, words) = master.enter(&["etcd", "restore", "--file", "/root/etcd.db"]).await;
     assert!(code == 4 && words.contains("--perform") && words.contains("`lifeboat etcd-pod install`"), "{words}");
     let is_staged = |name: &str| master.path("/var/lib/etcd").join(name).exists();
@@ -107,7 +110,7 @@ async fn no_file_is_staged_where_etcds_pod_does_not_look_for_it() {
 
 #[tokio::test]
 async fn a_supervisor_that_an_upgrade_took_out_of_the_manifest_is_missed_until_it_is_back() {
-    let master = MasterFixture::new("kubeadm/v1.35-joined/etcd.yaml", &[OWN_ETCD], "/var/lib/etcd");
+    let master = MasterFixture::new("kubeadm/v1.35-joined/etcd.yaml", &NOTHING_LISTENS, "/var/lib/etcd");
     let program = "/opt/lifeboat/bin/lifeboat";
     master.write(program, "");
     std::fs::set_permissions(master.path(program), PermissionsExt::from_mode(0o755)).unwrap();
@@ -125,6 +128,28 @@ async fn a_supervisor_that_an_upgrade_took_out_of_the_manifest_is_missed_until_i
             assert!(code == 4 && words.contains("`lifeboat etcd-pod install` to add it again"), "{code}: {words}");
         }
     }
+}
+
+#[tokio::test]
+async fn status_begins_with_the_diagnosis_and_is_still_yaml() {
+    let master = MasterFixture::new("kubeadm/v1.35/etcd.yaml", &NOTHING_LISTENS, "/var/lib/etcd");
+    let (code, text) = master.enter(&["etcd", "status"]).await;
+    // The error message follows the last comment.
+    let (yaml, _) = text.rsplit_once("\n# etcd ").unwrap();
+    let report: serde_json::Value = serde_norway::from_str(yaml).unwrap();
+    assert!(code == 4 && yaml.starts_with("# ") && yaml.contains("\n# Manual: "), "{code}: {text}");
+    assert!(report["diagnosis"].as_str().is_some_and(|name| name != "Healthy"), "{text}");
+}
+
+#[test]
+fn the_transfer_timeout_is_a_duration_or_seconds() {
+    let parses = |line: &str| LifeboatCli::try_parse_from(["lifeboat"].into_iter().chain(line.split(' '))).is_ok();
+    for command in ["etcd backup --file x.db", "backup create --file x.db --without-leader", "backup create a --wait"] {
+        assert!(parses(&format!("{command} --transfer-timeout 5m")), "{command}");
+        assert!(parses(&format!("{command} --transfer-seconds 300")), "{command}");
+        assert!(!parses(&format!("{command} --transfer-timeout 0")), "{command}");
+    }
+    assert!(!parses("backup create a --file x.db"));
 }
 
 #[test]

@@ -74,9 +74,9 @@ fn check(
              members, but there {} {healthy}{why}: {}",
             if healthy == 1 { "is" } else { "are" },
             if quorum >= voters {
-                "this is never possible with so few members; restore the cluster from a backup instead"
+                "this is never possible with so few members. Run `lifeboat doctor` on this node for the next step"
             } else {
-                "fix the other members first, or restore the cluster from a backup"
+                "fix the other members first. Run `lifeboat doctor` on this node for the next step"
             },
         ),
         QuorumRefusal::NotAll { others, healthy } => format!(
