@@ -29,8 +29,8 @@ pub fn noun_first(root: &clap::Command, mut arguments: Vec<OsString>) -> Vec<OsS
     let noun =
         root.find_subcommand(&arguments[noun_at]).filter(|_| root.find_subcommand(&arguments[verb_at]).is_none());
     if let Some(noun) = noun.filter(|noun| noun.find_subcommand(&arguments[verb_at]).is_some()) {
-        arguments[noun_at] = noun.get_all_aliases().next().unwrap_or(noun.get_name()).into();
-        arguments.swap(verb_at, noun_at);
+        arguments.remove(noun_at);
+        arguments.insert(verb_at, noun.get_all_aliases().next().unwrap_or(noun.get_name()).into());
     }
     arguments
 }
@@ -38,10 +38,12 @@ pub fn noun_first(root: &clap::Command, mut arguments: Vec<OsString>) -> Vec<OsS
 /// Where the first two arguments are that are neither a flag of `root` nor its value.
 pub fn positions(root: &clap::Command, arguments: &[OsString]) -> Vec<usize> {
     let takes_value = |word: &str| {
-        root.get_arguments().filter(|flag| flag.get_action().takes_values()).any(|flag| {
-            flag.get_long().is_some_and(|long| word == format!("--{long}"))
-                || flag.get_short().is_some_and(|short| word == format!("-{short}"))
-        })
+        // Users of kubectl also write `get -o json backups`.
+        ["-o", "--output"].contains(&word)
+            || root.get_arguments().filter(|flag| flag.get_action().takes_values()).any(|flag| {
+                flag.get_long().is_some_and(|long| word == format!("--{long}"))
+                    || flag.get_short().is_some_and(|short| word == format!("-{short}"))
+            })
     };
     let (mut found, mut words) = (Vec::new(), arguments.iter().enumerate().skip(1));
     while let Some((index, word)) = words.next().filter(|_| found.len() < 2) {
@@ -72,7 +74,8 @@ mod tests {
     #[test]
     fn a_verb_before_its_noun_moves_behind_it() {
         assert_eq!(translate("get backup -o json"), "backups get -o json");
-        assert_eq!(translate("-n get ls --namespace x backups"), "-n get backups --namespace x ls");
+        assert_eq!(translate("-n get ls --namespace x backups"), "-n get backups ls --namespace x");
+        assert_eq!(translate("get -o json backups"), "backups get -o json");
     }
 
     #[test]
