@@ -14,6 +14,7 @@ use lifeboat_crds::condition::{find, is_true};
 use lifeboat_crds::{Condition, ConditionType, Reason};
 
 use crate::cluster::ReadableObjects;
+use crate::freshness::{Staleness, operator_staleness};
 use crate::observed::{ObservedInstallation, ObservedResult};
 
 /// A page of the manual, where somebody at a laptop finds it.
@@ -22,7 +23,7 @@ macro_rules! page {
         concat!(env!("CARGO_PKG_REPOSITORY"), "/blob/v", env!("CARGO_PKG_VERSION"), "/", $path)
     };
 }
-use page;
+pub(crate) use page;
 
 /// Judges everything that was read.
 pub fn examine(observed: &ObservedInstallation) -> Vec<HealthCheck> {
@@ -34,8 +35,22 @@ pub fn examine(observed: &ObservedInstallation) -> Vec<HealthCheck> {
     checks.extend(restores::examine(observed));
     checks.extend(cluster::examine(observed));
     checks.extend(observed.details.iter().flat_map(|details| rights::examine(&details.rights)));
+    if operator_staleness(observed).is_some() {
+        // These findings repeat conditions that the operator wrote.
+        let areas = [CheckArea::Etcd, CheckArea::Schedules, CheckArea::Stores, CheckArea::Backups];
+        for check in checks.iter_mut().filter(|check| check.verdict == CheckResult::Well && areas.contains(&check.area))
+        {
+            check.verdict = CheckResult::Unknown;
+            check.finding.insert_str(0, "stale, and may no longer be true: ");
+        }
+    }
     checks.sort_by_key(|check| check.area);
     checks
+}
+
+fn stale_check(area: CheckArea, Staleness { message, is_certain }: Staleness, consequence: &str) -> HealthCheck {
+    let verdict = if is_certain { CheckResult::NotWell } else { CheckResult::Unknown };
+    HealthCheck::new(area, verdict, format!("{message}: {consequence}"))
 }
 
 /// The objects of a kind; says why where they could not be read.

@@ -99,6 +99,7 @@ pub fn healthy() -> ObservedInstallation {
         backups: backup(&json!({})),
         restores: Ok(ReadableObjects::default()),
         lease: lease("2026-11-24T11:59:57.000000Z"),
+        deleted_nodes: vec![],
         details: None,
     }
 }
@@ -107,6 +108,10 @@ pub fn healthy() -> ObservedInstallation {
 fn finding(observed: &ObservedInstallation) -> HealthCheck {
     let mut checks = examine(observed);
     checks.retain(|check| check.verdict != CheckResult::Well);
+    if checks.iter().any(|check| check.verdict == CheckResult::NotWell) {
+        // Stale reports make other areas unknown.
+        checks.retain(|check| check.verdict != CheckResult::Unknown);
+    }
     assert_eq!(checks.len(), 1, "{checks:#?}");
     checks.remove(0)
 }
@@ -240,7 +245,7 @@ fn each_trouble_is_told_once_with_its_cure() {
             CheckArea::Backups,
             Notice,
             "no usable backup yet",
-            "schedule run SCHEDULE --wait",
+            "backup create --wait",
         ),
         (
             with(&|o| o.lease = lease("2026-11-24T11:00:00.000000Z")),
@@ -273,6 +278,56 @@ fn who_may_not_read_the_lease_learns_of_a_dead_operator_by_what_did_not_happen()
     assert!(is_well(&examine(&observed)));
     observed.schedules = schedule(&json!({"status": {"nextRunTime": "2026-11-24T12:30:00+01:00"}}));
     assert!(finding(&observed).finding.contains("nightly should have run 30m ago"));
+}
+
+fn areas(observed: &ObservedInstallation, verdict: CheckResult) -> Vec<CheckArea> {
+    examine(observed).iter().filter(|check| check.verdict == verdict).map(|check| check.area).collect()
+}
+
+#[test]
+fn what_a_stale_agent_reported_is_not_called_well() {
+    let written = |time: &str| {
+        json!({"managedFields": [{"manager": "agent", "time": time,
+            "fieldsV1": {"f:status": {"f:heartbeatTime": {}}}}]})
+    };
+    let before = "2026-11-24T11:58:00Z";
+    for observed in [
+        ObservedInstallation { members: member(&json!({"status": {"heartbeatTime": before}})), ..healthy() },
+        // Its clock was ahead when it last reported.
+        ObservedInstallation { members: member(&json!({"metadata": written(before)})), ..healthy() },
+        ObservedInstallation { deleted_nodes: vec!["m1".into()], ..healthy() },
+        ObservedInstallation { members: Ok(ReadableObjects::default()), ..healthy() },
+    ] {
+        use CheckArea::{Backups, Operator, Schedules, Stores};
+        assert_eq!(areas(&observed, CheckResult::Well), [Operator, Schedules, Stores, Backups]);
+        assert!(areas(&observed, CheckResult::Unknown).contains(&CheckArea::Certificates));
+    }
+    let behind = member(&json!({"metadata": written(NOW), "status": {"heartbeatTime": before}}));
+    assert!(is_well(&examine(&ObservedInstallation { members: behind, ..healthy() })));
+}
+
+#[test]
+fn conditions_are_stale_if_the_lease_is_old_or_a_run_is_overdue() {
+    let overdue = schedule(&json!({"status": {"nextRunTime": "2026-11-24T11:59:00Z"}}));
+    for observed in [
+        ObservedInstallation { lease: lease("2026-11-24T11:59:00.000000Z"), ..healthy() },
+        ObservedInstallation { schedules: overdue, ..healthy() },
+    ] {
+        use CheckArea::{Backups, Etcd, Operator, Schedules, Stores};
+        assert_eq!(areas(&observed, CheckResult::Unknown), [Operator, Etcd, Schedules, Stores, Backups]);
+        let screen = crate::status::status_screen(&observed, &examine(&observed), 200);
+        assert!(!screen.contains("True"), "{screen}");
+    }
+    let unchecked = location(&json!({"status": {"lastProbeTime": "2026-11-24T11:00:00Z"}}));
+    assert_eq!(finding(&ObservedInstallation { locations: unchecked, ..healthy() }).verdict, CheckResult::Unknown);
+}
+
+#[test]
+fn what_a_healthy_agent_cannot_measure_is_neither_well_nor_a_failure() {
+    let members = member(&json!({"status": {"certificates": null, "freeBytes": null}}));
+    let observed = ObservedInstallation { members, ..healthy() };
+    assert_eq!(areas(&observed, CheckResult::Notice), [CheckArea::Certificates, CheckArea::Room]);
+    assert!(is_well(&examine(&observed)));
 }
 
 #[test]

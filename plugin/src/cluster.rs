@@ -6,21 +6,22 @@ use jiff::Timestamp;
 use jiff::fmt::rfc2822::DateTimeParser;
 use k8s_openapi::api::authentication::v1::SelfSubjectReview;
 use k8s_openapi::api::authorization::v1::{ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec};
-use k8s_openapi::api::core::v1::Pod;
-use kube::api::{ApiResource, DynamicObject, ListParams, LogParams, Patch, PatchParams, PostParams};
+use k8s_openapi::api::core::v1::{Event, Node, Pod};
+use kube::api::{
+    ApiResource, DeleteParams, DynamicObject, ListParams, LogParams, Patch, PatchParams, PostParams, Preconditions,
+};
 use kube::client::Body;
-use kube::{Api, Client, Resource};
+use kube::core::Status;
+use kube::{Api, Client, Resource, ResourceExt};
 use lifeboat_recovery::cluster_probe::ClusterProbe;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::cli::ConnectionArguments;
+use crate::cli::{ConnectionArguments, LONGEST_REQUEST};
 use crate::connection::connect;
 use crate::failure::{AccessRight, CommandFailure, with_causes};
 use crate::installation::find_installation;
 
-/// Longest answer to one request.
-const DEADLINE: Duration = Duration::from_secs(60);
 /// How often a read is repeated, a second apart, while the API server is starting.
 const STARTUP_RETRIES: u32 = 30;
 /// Whom the API server names as the writer of a field.
@@ -78,7 +79,7 @@ impl ClusterConnection {
         let unreachable = CommandFailure::Unreachable;
         let request = http::Request::get("/version").body(Body::empty());
         let request = request.map_err(|error| unreachable(error.to_string()))?;
-        let answer = tokio::time::timeout(DEADLINE, self.client.send(request)).await;
+        let answer = tokio::time::timeout(LONGEST_REQUEST, self.client.send(request)).await;
         let answer = answer.map_err(|_elapsed| unreachable(silence_words()))?;
         let answer = answer.map_err(|error| unreachable(with_causes(&error)))?;
         let date = answer.headers().get(http::header::DATE).and_then(|date| date.to_str().ok());
@@ -139,6 +140,26 @@ impl ClusterConnection {
             .map_err(|error| CommandFailure::NotDone(format!("not a valid Kubernetes object: {error}")))?;
         let parameters = PostParams { field_manager: Some(FIELD_MANAGER.to_owned()), ..PostParams::default() };
         asked(self.right::<K>("create"), self.api::<K>().create(&parameters, &object)).await.map(drop)
+    }
+
+    /// Deletes an object, unless it has changed since it was read.
+    pub async fn delete<K: Resource<DynamicType = ()>>(&self, object: &K) -> Result<(), CommandFailure> {
+        let preconditions = Some(Preconditions { uid: object.uid(), resource_version: object.resource_version() });
+        let parameters = DeleteParams { preconditions, ..DeleteParams::default() };
+        asked(self.right::<K>("delete"), self.api::<K>().delete(&object.name_any(), &parameters)).await.map(drop)
+    }
+
+    pub async fn events_about(&self, uid: &str) -> Result<Vec<Event>, CommandFailure> {
+        let api: Api<Event> = Api::namespaced(self.client.clone(), &self.namespace);
+        let parameters = ListParams::default().fields(&format!("involvedObject.uid={uid}"));
+        Ok(asked(self.right::<Event>("list"), api.list(&parameters)).await?.items)
+    }
+
+    /// False if that cannot be determined: Lifeboat's roles do not allow reading Nodes.
+    pub async fn is_node_missing(&self, name: &str) -> bool {
+        let api: Api<Node> = Api::all(self.client.clone());
+        let right = AccessRight { namespace: None, ..self.right::<Node>("get") };
+        matches!(asked(right, api.get_metadata_opt(name)).await, Ok(None))
     }
 
     /// The last of what a container said.
@@ -224,7 +245,7 @@ async fn list(
 async fn retry_while_starting<T, F: Future<Output = kube::Result<T>>>(read: impl Fn() -> F) -> kube::Result<T> {
     for _ in 0..STARTUP_RETRIES {
         match read().await {
-            Err(kube::Error::Api(status)) if matches!(status.code, 429 | 503) => {}
+            Err(kube::Error::Api(status)) if matches!(status.code, 429 | 503) && !is_outage(&status) => {}
             answer => return answer,
         }
         tokio::time::sleep(Duration::from_secs(1)).await;
@@ -233,14 +254,24 @@ async fn retry_while_starting<T, F: Future<Output = kube::Result<T>>>(read: impl
 }
 
 async fn asked<T>(right: AccessRight, request: impl Future<Output = kube::Result<T>>) -> Result<T, CommandFailure> {
-    match tokio::time::timeout(DEADLINE, request).await {
+    match tokio::time::timeout(LONGEST_REQUEST, request).await {
+        Ok(Err(kube::Error::Api(status))) if is_outage(&status) => {
+            Err(CommandFailure::Unreachable(format!("HTTP {}: {:.200}", status.code, status.message.trim())))
+        }
         Ok(answer) => answer.map_err(|error| CommandFailure::of_request(&error, right)),
         Err(_elapsed) => Err(CommandFailure::Unreachable(silence_words())),
     }
 }
 
+/// Whether a load balancer answers for an API server that is down, or the API server has no etcd.
+fn is_outage(status: &Status) -> bool {
+    // kube's reason for a response that is not a Kubernetes Status.
+    let is_from_proxy = matches!(status.code, 502..=504) && status.reason == "Failed to parse error data";
+    is_from_proxy || (status.code == 500 && status.message.starts_with("etcdserver: request timed out"))
+}
+
 fn silence_words() -> String {
-    format!("no response within {} s", DEADLINE.as_secs())
+    format!("no response within {} s", LONGEST_REQUEST.as_secs())
 }
 
 /// An object as this version reads it.

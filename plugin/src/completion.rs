@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use clap::{Arg, Command, CommandFactory};
 use clap_complete::Shell;
-use lifeboat_crds::{EtcdBackup, EtcdBackupSchedule, EtcdMember, EtcdRestore};
+use lifeboat_cli::grammar::noun_first;
+use lifeboat_cli::selector::LATEST;
+use lifeboat_crds::{EtcdBackup, EtcdBackupLocation, EtcdBackupSchedule, EtcdMember, EtcdRestore};
 
 use crate::cli::{ConnectionArguments, PluginCli};
 use crate::cluster::ClusterConnection;
@@ -41,6 +43,7 @@ pub fn script(shell: Shell) -> String {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum CompletedKind {
     Schedules,
+    Locations,
     Backups,
     Restores,
     Masters,
@@ -77,11 +80,13 @@ async fn fetch_names(named: CompletedKind, connection: &ConnectionArguments) -> 
     let cluster = ClusterConnection::connect(connection).await?;
     let objects = match named {
         CompletedKind::Schedules => cluster.list::<EtcdBackupSchedule>("").await,
+        CompletedKind::Locations => cluster.list::<EtcdBackupLocation>("").await,
         CompletedKind::Backups => cluster.list::<EtcdBackup>("").await,
         CompletedKind::Restores => cluster.list::<EtcdRestore>("").await,
         CompletedKind::Masters => cluster.list::<EtcdMember>("").await,
     };
-    Ok(objects?.into_iter().filter_map(|object| object.metadata.name).collect())
+    let latest = (named == CompletedKind::Backups).then(|| LATEST.to_owned());
+    Ok(objects?.into_iter().filter_map(|object| object.metadata.name).chain(latest).collect())
 }
 
 /// Goes through the words as clap would.
@@ -89,8 +94,10 @@ fn candidates(words: &[String]) -> CompletionCandidates {
     let mut root = PluginCli::command();
     root.build();
     let (current, before) = words.split_last().map_or(("", &[][..]), |(current, before)| (current.as_str(), before));
+    let typed = std::iter::once(OsString::new()).chain(before.iter().map(OsString::from)).collect();
+    let before = noun_first(&root, typed);
     let (mut command, mut positionals, mut open) = (&root, 0, None);
-    for word in before {
+    for word in before.iter().skip(1).filter_map(|word| word.to_str()) {
         if open.take().is_some() {
             continue;
         }
@@ -124,7 +131,11 @@ fn candidates(words: &[String]) -> CompletionCandidates {
 fn option<'c>(command: &'c Command, word: &str) -> Option<&'c Arg> {
     let name = word.split('=').next().unwrap_or(word);
     command.get_arguments().find(|option| {
-        let is_long = option.get_long().is_some_and(|long| name.strip_prefix("--") == Some(long));
+        let is_long = option
+            .get_long()
+            .into_iter()
+            .chain(option.get_all_aliases().into_iter().flatten())
+            .any(|long| name.strip_prefix("--") == Some(long));
         is_long || option.get_short().is_some_and(|short| name == format!("-{short}"))
     })
 }
@@ -138,8 +149,9 @@ fn values(argument: &Arg) -> CompletionCandidates {
     match argument.get_id().as_str() {
         "schedule" | "from_schedule" => CompletionCandidates::Names(CompletedKind::Schedules),
         "backup" | "from_backup" => CompletionCandidates::Names(CompletedKind::Backups),
+        "location" => CompletionCandidates::Names(CompletedKind::Locations),
         "restore" => CompletionCandidates::Names(CompletedKind::Restores),
-        "member" | "lost" | "master" => CompletionCandidates::Names(CompletedKind::Masters),
+        "member" | "lost" | "master" | "node" => CompletionCandidates::Names(CompletedKind::Masters),
         "file" | "kubeconfig" | "identity" | "opened" | "with" => CompletionCandidates::Files,
         _ => CompletionCandidates::Anything,
     }
@@ -154,9 +166,12 @@ pub fn connection_of(words: &[String]) -> ConnectionArguments {
         apart.or_else(|| joined().map(|(_, value)| value.to_owned()))
     };
     ConnectionArguments {
-        namespace: value(["-n", "--namespace"]),
+        // For these two commands, it is the namespace of the objects.
+        namespace: value(["-n", "--namespace"])
+            .filter(|_| !words.iter().any(|word| word == "diff" || word == "recover")),
         context: value(["--context", "--context"]),
         kubeconfig: value(["--kubeconfig", "--kubeconfig"]).map(Into::into),
+        ..ConnectionArguments::default()
     }
 }
 
@@ -171,14 +186,18 @@ mod tests {
     #[test]
     fn each_place_has_its_candidates() {
         for (line, expected) in [
-            ("backup ", CompletionCandidates::Names(CompletedKind::Schedules)),
-            ("-n lifeboat backup --wait ", CompletionCandidates::Names(CompletedKind::Schedules)),
-            ("backup daily ", CompletionCandidates::Anything),
+            ("-n lifeboat schedule run --wait ", CompletionCandidates::Names(CompletedKind::Schedules)),
+            ("schedule pause daily ", CompletionCandidates::Anything),
+            ("backups rm ", CompletionCandidates::Names(CompletedKind::Backups)),
+            ("describe location ", CompletionCandidates::Names(CompletedKind::Locations)),
+            ("backup create ", CompletionCandidates::Anything),
+            ("backup open b --master ", CompletionCandidates::Names(CompletedKind::Masters)),
+            ("member repair ", CompletionCandidates::Names(CompletedKind::Masters)),
             ("pin ", CompletionCandidates::Names(CompletedKind::Backups)),
             ("restore approve ", CompletionCandidates::Names(CompletedKind::Restores)),
             ("restore plan --lost ", CompletionCandidates::Names(CompletedKind::Masters)),
-            ("restore plan --from-schedule=daily ", CompletionCandidates::Names(CompletedKind::Restores)),
-            ("list -o ", CompletionCandidates::Words(vec!["json".into(), "yaml".into()])),
+            ("restore plan --from-schedule=daily ", CompletionCandidates::Names(CompletedKind::Backups)),
+            ("list -o ", CompletionCandidates::Words(vec!["text".into(), "json".into(), "yaml".into()])),
             ("report --file ", CompletionCandidates::Files),
         ] {
             assert_eq!(candidates(&words(line)), expected, "{line:?}");
@@ -187,10 +206,12 @@ mod tests {
             CompletionCandidates::Words(words) => words,
             other => panic!("{line:?}: {other:?}"),
         };
-        assert!(listed("").contains(&"status".to_owned()));
-        assert_eq!(listed("restore ")[..4], ["plan", "approve", "watch", "cancel"]);
+        assert!(listed("").contains(&"status".to_owned()) && !listed("").contains(&"pin".to_owned()));
+        assert_eq!(listed("backup ")[..2], ["create", "list"]);
+        assert_eq!(listed("restore ")[..4], ["plan", "approve", "create", "watch"]);
         assert!(
-            listed("backup -").contains(&"--wait".to_owned()) && listed("backup -").contains(&"--namespace".to_owned())
+            listed("backup create -").contains(&"--wait".to_owned())
+                && listed("backup create -").contains(&"--namespace".to_owned())
         );
     }
 
@@ -207,7 +228,7 @@ mod tests {
 
     #[test]
     fn names_are_looked_for_in_the_cluster_that_the_line_means() {
-        let ConnectionArguments { namespace, context, kubeconfig } =
+        let ConnectionArguments { namespace, context, kubeconfig, .. } =
             connection_of(&words("-n backups --context=prod backup "));
         assert_eq!((namespace.as_deref(), context.as_deref(), kubeconfig), (Some("backups"), Some("prod"), None));
     }

@@ -1,8 +1,12 @@
 //! The way to the API server, as kubectl would go it: by the kubeconfig, and by the proxy that this or the environment
 //! names. Speaks to nobody yet.
 
+mod kubeconfig;
+mod watchdog;
+
 use std::env;
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use http::Uri;
@@ -13,12 +17,16 @@ use hyper_util::client::legacy::connect::{Connection, HttpConnector as TcpConnec
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 use hyper_util::rt::TokioExecutor;
 use kube::client::{Body, ConfigExt};
-use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
+use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
-use tower::{BoxError, Service, ServiceBuilder};
+use tokio::sync::OnceCell;
+use tower::{Service, ServiceBuilder, service_fn};
 
 use crate::cli::ConnectionArguments;
 use crate::failure::{CommandFailure, with_causes};
+use kubeconfig::load_kubeconfig;
+pub use kubeconfig::read_kubeconfig;
+use watchdog::{FIRST_RESPONSE, Watchdog};
 
 /// Longest wait for a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -26,31 +34,51 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What a kubeconfig says of the way to a cluster.
+#[derive(Clone)]
 struct ClusterRoute {
     config: Config,
     /// The `proxy-url` of the cluster.
     proxy: Option<String>,
 }
 
+/// Lets the steps of one command share a connection: a kubeconfig in a pipe can be read only once, and a credential
+/// plugin may be slow or interactive.
+#[derive(Clone, Default)]
+pub struct ConnectionCache {
+    route: Arc<OnceCell<ClusterRoute>>,
+    client: Arc<OnceCell<(Client, String)>>,
+}
+
+impl std::fmt::Debug for ConnectionCache {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("ConnectionCache")
+    }
+}
+
 /// A client, and the namespace of the context.
 pub async fn connect(arguments: &ConnectionArguments) -> Result<(Client, String), CommandFailure> {
-    read_route(arguments).await?.connect(Some(READ_TIMEOUT))
+    let first_response = arguments.request_timeout.unwrap_or(FIRST_RESPONSE);
+    let connect = async || route(arguments).await?.connect(Some(READ_TIMEOUT), Some(first_response));
+    arguments.cache.client.get_or_try_init(connect).await.cloned()
 }
 
 /// A client whose connections may be silent for as long as they like.
 pub async fn connect_for_long(arguments: &ConnectionArguments) -> Result<Client, CommandFailure> {
-    read_route(arguments).await?.connect(None).map(|(client, _)| client)
+    route(arguments).await?.connect(None, None).map(|(client, _)| client)
 }
 
 /// A client by the current context of a kubeconfig that was read.
 pub async fn connect_by(kubeconfig: Kubeconfig) -> Result<Client, CommandFailure> {
-    route_of(kubeconfig, None).await?.connect(Some(READ_TIMEOUT)).map(|(client, _)| client)
+    route_of(kubeconfig, None).await?.connect(Some(READ_TIMEOUT), None).map(|(client, _)| client)
+}
+
+async fn route(arguments: &ConnectionArguments) -> Result<ClusterRoute, CommandFailure> {
+    arguments.cache.route.get_or_try_init(|| read_route(arguments)).await.cloned()
 }
 
 async fn read_route(arguments: &ConnectionArguments) -> Result<ClusterRoute, CommandFailure> {
-    let ConnectionArguments { namespace: _, context, kubeconfig } = arguments;
-    let read = kubeconfig.as_ref().map_or_else(Kubeconfig::read, Kubeconfig::read_from);
-    match read {
+    let ConnectionArguments { context, kubeconfig, .. } = arguments;
+    match load_kubeconfig(kubeconfig.as_deref()) {
         Ok(kubeconfig) => route_of(kubeconfig, context.clone()).await,
         // In a pod there is a service account instead.
         Err(error) if kubeconfig.is_none() && context.is_none() => {
@@ -64,23 +92,30 @@ async fn read_route(arguments: &ConnectionArguments) -> Result<ClusterRoute, Com
 async fn route_of(kubeconfig: Kubeconfig, context: Option<String>) -> Result<ClusterRoute, CommandFailure> {
     let proxy = proxy_of_cluster(&kubeconfig, context.as_deref());
     let options = KubeConfigOptions { context, ..KubeConfigOptions::default() };
-    let config = Config::from_custom_kubeconfig(kubeconfig, &options).await.map_err(|error| unusable(&error))?;
+    let config =
+        Config::from_custom_kubeconfig(kubeconfig, &options).await.map_err(|error| unusable(&with_causes(&error)))?;
     Ok(ClusterRoute { config, proxy })
 }
 
-fn unusable(error: &KubeconfigError) -> CommandFailure {
-    CommandFailure::NotDone(format!("cannot load the kubeconfig: {}", with_causes(error)))
+fn unusable(error: &str) -> CommandFailure {
+    CommandFailure::NotDone(format!("cannot load the kubeconfig: {error}"))
 }
 
 impl ClusterRoute {
-    fn connect(self, read_timeout: Option<Duration>) -> Result<(Client, String), CommandFailure> {
+    /// With `first_response`, the client gives up after that time on a server that is down.
+    fn connect(
+        self,
+        read_timeout: Option<Duration>,
+        first_response: Option<Duration>,
+    ) -> Result<(Client, String), CommandFailure> {
         let Self { mut config, proxy } = self;
-        config.connect_timeout = Some(CONNECT_TIMEOUT);
+        config.connect_timeout = Some(CONNECT_TIMEOUT.max(first_response.unwrap_or_default()));
         config.read_timeout = read_timeout;
         config.reset_reader_on_write = true;
         let proxy = choose_proxy(proxy.as_deref(), &proxies_of_environment(), &config.cluster_url)?;
         let namespace = config.default_namespace.clone();
-        let client = client(config, proxy.as_ref()).map_err(|error| CommandFailure::NotDone(with_causes(&error)))?;
+        let client = client(config, proxy.as_ref(), first_response)
+            .map_err(|error| CommandFailure::NotDone(with_causes(&error)))?;
         Ok((client, namespace))
     }
 }
@@ -121,28 +156,28 @@ fn choose_proxy(named: Option<&str>, environment: &Matcher, server: &Uri) -> Res
 }
 
 /// A client that goes through a proxy, or straight.
-fn client(config: Config, proxy: Option<&Intercept>) -> kube::Result<Client> {
+fn client(config: Config, proxy: Option<&Intercept>, first_response: Option<Duration>) -> kube::Result<Client> {
     let mut tcp = TcpConnector::new();
     tcp.enforce_http(false);
-    let Some(proxy) = proxy else { return client_over(tcp, config) };
+    let Some(proxy) = proxy else { return client_over(tcp, config, first_response) };
     let address = proxy.uri().clone();
     if address.scheme_str().is_some_and(|scheme| scheme.starts_with("socks5")) {
         let mut socks = SocksV5::new(address, tcp);
         if let Some((user, password)) = proxy.raw_auth() {
             socks = socks.with_auth(user.to_owned(), password.to_owned());
         }
-        return client_over(socks, config);
+        return client_over(socks, config, first_response);
     }
     let mut tunnel = Tunnel::new(address, config.rustls_https_connector_with_connector(tcp)?);
     if let Some(password) = proxy.basic_auth() {
         tunnel = tunnel.with_auth(password.clone());
     }
-    client_over(tunnel, config)
+    client_over(tunnel, config, first_response)
 }
 
 /// A client by these connections. That of kube itself reads the proxy of the environment, and fails at entries of
 /// `NO_PROXY` that others pass over.
-fn client_over<C>(connector: C, config: Config) -> kube::Result<Client>
+fn client_over<C>(connector: C, config: Config, first_response: Option<Duration>) -> kube::Result<Client>
 where
     C: Service<Uri> + Clone + Send + Sync + 'static,
     C::Response: Connection + Read + Write + Send + Unpin + 'static,
@@ -155,12 +190,12 @@ where
     timed.set_reset_reader_on_write(config.reset_reader_on_write);
     let http: hyper_util::client::legacy::Client<_, Body> =
         hyper_util::client::legacy::Client::builder(TokioExecutor::new()).build(timed);
+    let watchdog = Watchdog::new(&config.cluster_url, first_response);
     let service = ServiceBuilder::new()
         .layer(config.base_uri_layer())
         .option_layer(config.auth_layer()?)
         .layer(config.extra_headers_layer()?)
-        .map_err(BoxError::from)
-        .service(http);
+        .service(service_fn(move |request| watchdog.clone().send(http.clone(), request)));
     Ok(Client::new(service, config.default_namespace))
 }
 
@@ -232,7 +267,7 @@ mod tests {
         // No TLS, so that the proxy can answer for the server.
         let server = Uri::from_static("http://api.example.org:8080");
         let chosen = choose_proxy(Some(&url), &Matcher::builder().build(), &server).unwrap();
-        let version = client(Config::new(server), chosen.as_ref()).unwrap().apiserver_version().await.unwrap();
+        let version = client(Config::new(server), chosen.as_ref(), None).unwrap().apiserver_version().await.unwrap();
         assert_eq!(version.git_version, "v1.35.4");
         let asked = proxy.await.unwrap();
         assert!(asked.starts_with("CONNECT api.example.org:8080 "), "{asked}");

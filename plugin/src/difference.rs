@@ -5,27 +5,39 @@ use lifeboat_recovery::identity::ObjectIdentity;
 use lifeboat_recovery::screen::difference_screen;
 use serde_json::{Value, json};
 
-use crate::cli::{ConnectionArguments, DiffArguments};
+use crate::cli::{ConnectionArguments, DiffArguments, Spelling};
 use crate::failure::CommandFailure;
-use crate::opened_backup::OpenedBackups;
-use crate::output::{CommandAnswer, document};
+use crate::opened_backup::{OpenedBackups, resolve_backups};
+use crate::output::{CommandAnswer, render};
+use lifeboat_cli::output::OutputFormat;
 use lifeboat_cli::progress::notice;
 
 /// Compares.
 pub async fn run_diff(
     connection: &ConnectionArguments,
     mut arguments: DiffArguments,
+    spelling: Spelling,
     width: usize,
 ) -> Result<CommandAnswer, CommandFailure> {
-    let opened = OpenedBackups::reach(connection, &mut arguments.selection, arguments.with.as_deref()).await?;
+    let backups = arguments.selection.take_backups()?;
+    if backups.len() + usize::from(arguments.with.is_some()) > 2 {
+        let names: Vec<&str> = backups.iter().filter_map(|backup| backup.name()).collect();
+        return Err(CommandFailure::Usage(format!(
+            "at most two backups can be compared; specify objects as KIND/NAME. These arguments were read as \
+             backups: {}",
+            names.join(" ")
+        )));
+    }
+    let names = resolve_backups(connection, &backups, spelling).await?;
+    let opened = OpenedBackups::reach(connection, &arguments.selection, &names, arguments.with.as_deref()).await?;
     let clusters = opened.connect(connection, &arguments.selection).await?;
     let found = clusters.read_for_comparison(arguments.selection.selector.as_deref()).await?;
     let options = DifferenceOptions { with_status: arguments.status, with_controlled: arguments.all };
     let differences = find_differences(&found, &clusters.named, options);
-    if let Some(format) = arguments.output.output {
+    if arguments.output.output != OutputFormat::Text {
         found.remarks.iter().for_each(|remark| notice(remark));
         let items: Vec<Value> = differences.iter().map(|(identity, difference)| entry(identity, difference)).collect();
-        return Ok(CommandAnswer::well(document(format, &items)?));
+        return Ok(CommandAnswer::well(render(arguments.output.output, "", &items)?));
     }
     Ok(CommandAnswer::well(difference_screen(&differences, &found.remarks, width)))
 }

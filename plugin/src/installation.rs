@@ -13,7 +13,7 @@ use crate::failure::CommandFailure;
 /// The namespace of the documentation's commands.
 const USUAL: &str = "lifeboat";
 /// The chart's operator.
-const OPERATOR: &str = "app.kubernetes.io/part-of=lifeboat,app.kubernetes.io/component=operator";
+pub const OPERATOR: &str = "app.kubernetes.io/part-of=lifeboat,app.kubernetes.io/component=operator";
 
 /// Finds the namespace; `context` is that of the kubeconfig.
 pub async fn find_installation(client: &Client, context: &str) -> Result<ClusterConnection, CommandFailure> {
@@ -25,8 +25,10 @@ pub async fn find_installation(client: &Client, context: &str) -> Result<Cluster
         Err(missing @ CommandFailure::MissingRight(_)) => {
             // Who may look at one namespace only is mostly at home there.
             for namespace in [context, USUAL] {
-                if at(namespace).list::<EtcdMember>("").await.is_ok_and(|members| !members.is_empty()) {
-                    return Ok(at(namespace));
+                match at(namespace).list::<EtcdMember>("").await {
+                    Ok(members) if !members.is_empty() => return Ok(at(namespace)),
+                    Err(down @ CommandFailure::Unreachable(_)) => return Err(down),
+                    Ok(_) | Err(_) => {}
                 }
             }
             return Err(CommandFailure::NotDone(format!(

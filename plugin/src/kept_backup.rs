@@ -2,9 +2,9 @@
 
 use kube::ResourceExt;
 use kube::config::Kubeconfig;
-use lifeboat_crds::{BackupId, EtcdBackup, label};
+use lifeboat_crds::{BackupId, EtcdBackup};
 
-use crate::archives::{pin_of, write_pin};
+use crate::backup::pin::{pin_reason, write_pin};
 use crate::cli::ConnectionArguments;
 use crate::cluster::{ClusterConnection, parse_all};
 use crate::failure::CommandFailure;
@@ -71,16 +71,14 @@ async fn pin_backups(
 }
 
 fn unpinned(backups: &[EtcdBackup], is_meant: impl Fn(&EtcdBackup) -> bool) -> Option<Vec<String>> {
-    let is_pinned = |backup: &EtcdBackup| {
-        pin_of(backup).is_some() || backup.annotations().get(label::PIN).is_some_and(|words| !words.is_empty())
-    };
     let mut found = backups.iter().filter(|backup| is_meant(backup)).peekable();
     found.peek()?;
-    Some(found.filter(|backup| !is_pinned(backup)).map(ResourceExt::name_any).collect())
+    Some(found.filter(|backup| pin_reason(backup).is_none()).map(ResourceExt::name_any).collect())
 }
 
 #[cfg(test)]
 mod tests {
+    use lifeboat_crds::label;
     use serde_json::json;
 
     use super::*;

@@ -6,16 +6,20 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 mod agent_tunnel;
-mod archives;
 mod backup;
 mod checks;
 mod cli;
 mod cluster;
 mod completion;
 mod connection;
+mod description;
 mod difference;
+mod download;
+mod freshness;
 mod installation;
 mod kept_backup;
+mod location;
+mod member;
 mod observed;
 mod open;
 mod opened_backup;
@@ -26,30 +30,30 @@ mod recover;
 mod reference_tests;
 mod report;
 mod restore;
+mod schedule;
 mod status;
+mod version;
 
+use std::ffi::OsString;
 use std::io::Write;
 use std::process::ExitCode;
 
-use clap::Parser;
+use lifeboat_cli::output::screen_width;
+use lifeboat_cli::progress::notice;
+use lifeboat_crds::EtcdBackupSchedule;
 use lifeboat_recovery::failure;
 
-use crate::archives::{run_list, run_pin, run_unpin};
-use crate::backup::run_backup;
-use crate::cli::{PluginCli, PluginCommand};
+use crate::backup::{list, pin, run_backup_command};
+use crate::cli::{Invocation, MemberCommand, PluginCli, PluginCommand, ReleasedReading, Spelling};
 use crate::cluster::ClusterConnection;
 use crate::difference::run_diff;
 use crate::failure::CommandFailure;
 use crate::open::run_open;
-use crate::output::CommandAnswer;
+use crate::output::{CommandAnswer, report_failure};
 use crate::recover::run_recover;
 use crate::report::run_report;
-use crate::restore::run_restore;
+use crate::restore::{run_repair, run_restore};
 use crate::status::{StatusDetail, run_status};
-use lifeboat_decisions::screen::printable;
-
-/// Longer lines are hard to read.
-const WIDEST: usize = 120;
 
 fn main() -> ExitCode {
     lifeboat_glibc::name_service::use_built_in_sources();
@@ -57,41 +61,76 @@ fn main() -> ExitCode {
         Ok(runtime) => runtime,
         Err(error) => return fail(&CommandFailure::NotDone(format!("cannot start: {error}"))),
     };
-    if completion::is_asked(std::env::args_os().next().as_ref()) {
-        let words: Vec<String> = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
-        let connection = completion::connection_of(&words);
-        return say(&CommandAnswer::well(runtime.block_on(completion::answer(&words, &connection))));
-    }
-    match runtime.block_on(run(PluginCli::parse())) {
+    let result = runtime.block_on(answer(std::env::args_os().collect()));
+    // Dropping the runtime would wait for a name lookup that hangs.
+    runtime.shutdown_background();
+    match result {
         Ok(answer) => say(&answer),
         Err(failure) => fail(&failure),
     }
 }
 
+async fn answer(arguments: Vec<OsString>) -> Result<CommandAnswer, CommandFailure> {
+    if completion::is_asked(arguments.first()) {
+        let words: Vec<String> = arguments.iter().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
+        return Ok(CommandAnswer::well(completion::answer(&words, &completion::connection_of(&words)).await));
+    }
+    let cli = choose_reading(Invocation::parse(arguments)).await?;
+    run(cli.unwrap_or_else(|error| error.exit())).await
+}
+
+/// A command line keeps its meaning of release 0.2 if the schedule that it would name exists.
+async fn choose_reading(invocation: Invocation) -> Result<Result<PluginCli, clap::Error>, CommandFailure> {
+    let Invocation { current, released } = invocation;
+    let Some(ReleasedReading { schedule, cli, unambiguous }) = released else { return Ok(current) };
+    let exists = async {
+        connection::connect(&cli.connection).await?;
+        let cluster = ClusterConnection::connect(&cli.connection).await;
+        match async { cluster?.get::<EtcdBackupSchedule>(&schedule).await }.await {
+            Err(failure @ (CommandFailure::Unreachable(_) | CommandFailure::Refused(_))) => Err(failure),
+            // After the other failures, release 0.2 could not have used the schedule either.
+            found => Ok(found.is_ok()),
+        }
+    };
+    match exists.await {
+        Ok(true) => {
+            notice(&format!(
+                "A schedule is named {schedule}, so this command uses that schedule. If you did not mean the schedule, \
+                 run: kubectl lifeboat {unambiguous}"
+            ));
+            Ok(Ok(cli))
+        }
+        Ok(false) => Ok(current.map(|current| PluginCli { connection: cli.connection, ..current })),
+        // Help and usage errors need no cluster.
+        Err(failure) => current.map_or_else(|error| Ok(Err(error)), |_| Err(failure)),
+    }
+}
+
 async fn run(PluginCli { connection, command }: PluginCli) -> Result<CommandAnswer, CommandFailure> {
-    let width = width();
+    let width = screen_width();
     // Not every command needs an installation.
     let installed = async || ClusterConnection::connect(&connection).await;
     match command {
         PluginCommand::Status(output) => run_status(&installed().await?, StatusDetail::Short, output, width).await,
         PluginCommand::Doctor(output) => run_status(&installed().await?, StatusDetail::Close, output, width).await,
-        PluginCommand::Backup(arguments) => run_backup(&installed().await?, &arguments).await,
-        PluginCommand::List(arguments) => run_list(&installed().await?, &arguments, width).await,
-        PluginCommand::Pin(arguments) => run_pin(&installed().await?, &arguments).await,
-        PluginCommand::Unpin { backup } => run_unpin(&installed().await?, &backup).await,
-        PluginCommand::Restore(command) => run_restore(&installed().await?, &command, width).await,
-        PluginCommand::Report { file } => run_report(&installed().await?, file.as_deref()).await,
-        PluginCommand::Open(arguments) => run_open(&connection, &arguments).await,
-        PluginCommand::Diff(arguments) => run_diff(&connection, arguments, width).await,
+        PluginCommand::Backup(command) => run_backup_command(&connection, command, width).await,
+        PluginCommand::Schedule(command) => schedule::run_schedule_command(&installed().await?, command, width).await,
+        PluginCommand::Location(command) => location::run_location_command(&installed().await?, command, width).await,
+        PluginCommand::Restore(command) => run_restore(&connection, &command, width).await,
         PluginCommand::Recover(arguments) => run_recover(&connection, arguments, width).await,
+        PluginCommand::Member(MemberCommand::List(output)) => member::run_list(&installed().await?, output).await,
+        PluginCommand::Member(MemberCommand::Repair { node, confirmation }) => {
+            run_repair(&installed().await?, &node, confirmation, width).await
+        }
+        PluginCommand::Report { file } => run_report(&installed().await?, file.as_deref()).await,
+        PluginCommand::Version { client, output } => version::run_version(&connection, client, output).await,
         PluginCommand::Completion { shell } => Ok(CommandAnswer::well(completion::script(shell))),
+        PluginCommand::List(arguments) => list::run_released_list(&installed().await?, arguments).await,
+        PluginCommand::Pin(arguments) => pin::run_pin(&connection, &arguments, Spelling::Released).await,
+        PluginCommand::Unpin(selector) => pin::run_unpin(&connection, &selector, Spelling::Released).await,
+        PluginCommand::Open(arguments) => run_open(&connection, &arguments, Spelling::Released).await,
+        PluginCommand::Diff(arguments) => run_diff(&connection, arguments, Spelling::Released, width).await,
     }
-}
-
-/// Columns of the screen. What goes into a file or another program is not broken into lines.
-fn width() -> usize {
-    let terminal = terminal_size::terminal_size_of(std::io::stdout());
-    terminal.map_or(usize::MAX, |(width, _)| usize::from(width.0).clamp(40, WIDEST))
 }
 
 fn say(CommandAnswer { text, is_well }: &CommandAnswer) -> ExitCode {
@@ -106,7 +145,6 @@ fn say(CommandAnswer { text, is_well }: &CommandAnswer) -> ExitCode {
 }
 
 fn fail(failure: &CommandFailure) -> ExitCode {
-    // Nothing is left to do when even standard error is gone.
-    let _ = writeln!(std::io::stderr(), "kubectl lifeboat: {}", printable(&failure.to_string()));
+    report_failure(failure);
     ExitCode::from(failure.exit_code())
 }

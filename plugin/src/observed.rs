@@ -4,6 +4,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::DaemonSet;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{Node, Pod};
+use kube::ResourceExt;
 use lifeboat_crds::{EtcdBackup, EtcdBackupLocation, EtcdBackupSchedule, EtcdMember, EtcdRestore, GROUP};
 use lifeboat_decisions::cluster_checks::observed::ObservedCluster;
 
@@ -33,6 +34,8 @@ pub struct ObservedInstallation {
     pub restores: ObservedResult<ReadableObjects<EtcdRestore>>,
     /// The operator's lease; only administrators may read it.
     pub lease: ObservedResult<Lease>,
+    /// The members whose Node was deleted, as far as the user can read Nodes.
+    pub deleted_nodes: Vec<String>,
     /// What a closer look shows.
     pub details: Option<InstallationDetails>,
 }
@@ -74,6 +77,17 @@ pub async fn fetch_observed(cluster: &ClusterConnection) -> Result<ObservedInsta
         cluster.read::<EtcdRestore>(""),
         cluster.get_as::<Lease>(LEASE),
     );
+    if let (Err(down @ CommandFailure::Unreachable(_)), Err(_)) = (&members, &schedules) {
+        return Err(down.clone());
+    }
+    let mut deleted_nodes = Vec::new();
+    for member in members.iter().flat_map(|members| &members.items) {
+        // An agent also works on a machine that never had a Node. Its EtcdMember then has no owner.
+        let had_node = member.owner_references().iter().any(|owner| owner.kind == "Node");
+        if had_node && cluster.is_node_missing(&member.name_any()).await {
+            deleted_nodes.push(member.name_any());
+        }
+    }
     let namespace = cluster.namespace.clone();
     Ok(ObservedInstallation {
         namespace,
@@ -85,6 +99,7 @@ pub async fn fetch_observed(cluster: &ClusterConnection) -> Result<ObservedInsta
         backups,
         restores,
         lease,
+        deleted_nodes,
         details: None,
     })
 }

@@ -3,21 +3,25 @@
 use std::io::Write;
 
 use jiff::Timestamp;
-use lifeboat_decisions::screen::printable;
 
-use crate::cli::{ConnectionArguments, OpenBackupArguments};
+use crate::backup::selection::connect_to_backup_name;
+use crate::cli::{ConnectionArguments, OpenBackupArguments, Spelling};
 use crate::failure::CommandFailure;
 use crate::opening::{BackupAccess, OpeningOptions};
-use crate::output::CommandAnswer;
+use crate::output::{CommandAnswer, print_now};
 
 /// Opens a backup, says how it is read, and waits.
 pub async fn run_open(
     connection: &ConnectionArguments,
     arguments: &OpenBackupArguments,
+    spelling: Spelling,
 ) -> Result<CommandAnswer, CommandFailure> {
-    let OpenBackupArguments { backup, lifetime, identity, master } = arguments;
+    let OpenBackupArguments { selector, lifetime, identity, master } = arguments;
+    let (_, backup) = connect_to_backup_name(connection, selector, spelling).await?;
     let options = OpeningOptions { identity: identity.clone(), close_after: *lifetime, master: master.clone() };
-    let mut access = BackupAccess::open(connection, backup, &options).await?;
+    let mut access = BackupAccess::open(connection, &backup, &options).await?;
+    // From here on a signal must not end the process before the file is removed.
+    let stopped = stop_signal().map_err(|error| CommandFailure::NotDone(format!("cannot handle signals: {error}")))?;
     let unwritten =
         |error: &dyn std::fmt::Display| CommandFailure::NotDone(format!("cannot write the kubeconfig: {error}"));
     // Readable by this person alone, and gone with this process.
@@ -31,15 +35,30 @@ pub async fn run_open(
         end = Timestamp::now() + *lifetime,
         path = file.path().display(),
     );
-    std::io::stdout().write_all(printable_lines(&words).as_bytes()).map_err(|error| unwritten(&error))?;
+    print_now(&words)?;
     tokio::select! {
         ended = access.closed() => ended?,
-        _ = tokio::signal::ctrl_c() => {}
+        () = stopped => {}
     }
     Ok(CommandAnswer::well("The backup is closed, and its temporary copy is removed.\n".to_owned()))
 }
 
-/// Each line as it is safe on a terminal.
-fn printable_lines(words: &str) -> String {
-    words.lines().map(|line| printable(line) + "\n").collect()
+#[cfg(unix)]
+fn stop_signal() -> std::io::Result<impl Future<Output = ()>> {
+    use tokio::signal::unix::{SignalKind, signal};
+    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    Ok(async move {
+        tokio::select! {
+            _ = interrupt.recv() => {}
+            _ = terminate.recv() => {}
+        }
+    })
+}
+
+#[cfg(windows)]
+fn stop_signal() -> std::io::Result<impl Future<Output = ()>> {
+    let mut interrupt = tokio::signal::windows::ctrl_c()?;
+    Ok(async move {
+        interrupt.recv().await;
+    })
 }

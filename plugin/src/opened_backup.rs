@@ -4,12 +4,14 @@ use std::path::Path;
 use std::time::Duration;
 
 use kube::config::Kubeconfig;
+use lifeboat_cli::selector::BackupSelector;
 use lifeboat_recovery::cluster_objects::ClusterObjects;
 use lifeboat_recovery::two_clusters::{TwoClusters, discover_backup};
 
-use crate::cli::{ConnectionArguments, ObjectSelection};
-use crate::connection::{connect, connect_by};
-use crate::failure::{CommandFailure, with_causes};
+use crate::backup::selection::connect_to_backup_name;
+use crate::cli::{ConnectionArguments, ObjectSelection, Spelling};
+use crate::connection::{connect, connect_by, read_kubeconfig};
+use crate::failure::CommandFailure;
 use crate::opening::{BackupAccess, OpeningOptions};
 
 /// Whoever compares or recovers is done sooner.
@@ -24,11 +26,27 @@ pub struct OpenedBackups {
     _accesses: Vec<BackupAccess>,
 }
 
+/// The names of the EtcdBackups that a command means.
+pub async fn resolve_backups(
+    connection: &ConnectionArguments,
+    backups: &[BackupSelector],
+    spelling: Spelling,
+) -> Result<Vec<String>, CommandFailure> {
+    // The namespace of the command line is that of the objects.
+    let connection = ConnectionArguments { namespace: None, ..connection.clone() };
+    let mut names = Vec::new();
+    for backup in backups {
+        names.push(connect_to_backup_name(&connection, backup, spelling).await?.1);
+    }
+    Ok(names)
+}
+
 impl OpenedBackups {
     /// Opens what a command names, one backup or two; files lead to those that are open already.
     pub async fn reach(
         connection: &ConnectionArguments,
-        selection: &mut ObjectSelection,
+        selection: &ObjectSelection,
+        names: &[String],
         with: Option<&Path>,
     ) -> Result<Self, CommandFailure> {
         // The namespace of the command line is that of the objects.
@@ -39,28 +57,21 @@ impl OpenedBackups {
             master: selection.master.clone(),
         };
         let (mut ways, mut accesses) = (Vec::new(), Vec::new());
-        let names = selection.take_backups()?;
-        if names.len() + usize::from(with.is_some()) > 2 {
-            return Err(CommandFailure::Usage(format!(
-                "at most two backups can be compared; specify objects as KIND/NAME. These arguments were read as \
-                 backups: {}",
-                names.join(" ")
-            )));
-        }
+        // Read first, because opening a backup takes minutes.
+        let with = with.map(read_opened).transpose()?;
         for name in names {
-            let access = BackupAccess::open(&connection, &name, &options).await?;
+            let access = BackupAccess::open(&connection, name, &options).await?;
             ways.push(access.kubeconfig.clone());
             accesses.push(access);
         }
         if ways.is_empty() {
             let opened = selection.opened.as_deref().ok_or_else(|| {
-                let words =
-                    "specify a backup: either its name from `kubectl lifeboat backup list`, or --opened KUBECONFIG";
+                let words = "specify a backup: its name, its ID, `latest`, --at TIME, or --opened KUBECONFIG";
                 CommandFailure::Usage(words.to_owned())
             })?;
             ways.push(read_opened(opened)?);
         }
-        ways.extend(with.map(read_opened).transpose()?);
+        ways.extend(with);
         let mut ways = ways.into_iter();
         let first = ways.next().ok_or_else(|| CommandFailure::Usage("no backup was specified".to_owned()))?;
         Ok(Self { first, second: ways.next(), _accesses: accesses })
@@ -91,11 +102,10 @@ impl OpenedBackups {
 
 /// Reads how an opened backup is reached.
 fn read_opened(path: &Path) -> Result<Kubeconfig, CommandFailure> {
-    Kubeconfig::read_from(path).map_err(|error| {
+    read_kubeconfig(path).map_err(|error| {
         CommandFailure::NotDone(format!(
-            "{} is not the kubeconfig of an open backup: open the backup again, or specify it by name ({})",
-            path.display(),
-            with_causes(&error)
+            "{} is not the kubeconfig of an open backup: open the backup again, or specify it by name ({error})",
+            path.display()
         ))
     })
 }

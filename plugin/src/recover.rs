@@ -7,11 +7,13 @@ use lifeboat_recovery::plan::{RecoveryAction, RecoveryOptions, RecoveryPlan, Rec
 use lifeboat_recovery::screen::{plan_screen, write_caveats};
 use serde_json::{Value, json};
 
-use crate::cli::{ConnectionArguments, ObjectSelection, RecoverArguments};
+use crate::cli::{ConnectionArguments, ObjectSelection, RecoverArguments, Spelling};
 use crate::failure::CommandFailure;
 use crate::kept_backup::{keep_named_backup, keep_opened_backup};
-use crate::opened_backup::OpenedBackups;
-use crate::output::{CommandAnswer, document};
+use crate::opened_backup::{OpenedBackups, resolve_backups};
+use crate::output::{CommandAnswer, print_now, render, unconfirmed};
+use lifeboat_cli::confirm::{Confirmation, Consent};
+use lifeboat_cli::output::OutputFormat;
 use lifeboat_cli::progress::{ProgressMoment, ProgressPrinter, notice};
 
 /// Whom the API server names as the writer of a field.
@@ -23,7 +25,8 @@ pub async fn run_recover(
     arguments: RecoverArguments,
     width: usize,
 ) -> Result<CommandAnswer, CommandFailure> {
-    let RecoverArguments { mut selection, approve, replace, bind_volumes, output } = arguments;
+    let RecoverArguments { mut selection, confirmation, approve, replace, bind_volumes, output } = arguments;
+    let confirmation = Confirmation { yes: confirmation.yes || approve, ..confirmation };
     let names_objects = selection.backup.iter().chain(&selection.objects).any(|word| word.contains('/'));
     if !names_objects && selection.selector.is_none() && connection.namespace.is_none() {
         return Err(CommandFailure::Usage(
@@ -32,7 +35,7 @@ pub async fn run_recover(
                 .to_owned(),
         ));
     }
-    let backups = pin_and_open(connection, &mut selection).await?;
+    let backups = pin_and_open(connection, &mut selection, !confirmation.dry_run).await?;
     let clusters = backups.connect(connection, &selection).await?;
     let found = clusters.read_for_recovery(selection.selector.as_deref()).await?;
     let is_meant = !found.is_of_another_cluster() || connection.context.is_some();
@@ -40,16 +43,20 @@ pub async fn run_recover(
     let remarks = found.remarks.clone();
     let input = clusters.plan_input(found, options).await;
     let plan = plan_recovery(&input);
-    if let Some(format) = output.output {
+    if let Some(format) = output.filter(|format| *format != OutputFormat::Text) {
         // Not among the objects, which go into files.
         printing_caveats(&plan, remarks).lines().for_each(notice);
         let items: Vec<&Value> = plan.steps.iter().filter(|step| is_printed(step)).map(|step| &step.body).collect();
         let list = json!({"apiVersion": "v1", "kind": "List", "items": items});
-        return Ok(CommandAnswer::well(document(format, &list)?));
+        return Ok(CommandAnswer::well(render(format, "", &list)?));
     }
-    if !approve || plan.steps.is_empty() {
+    let decided = confirmation.decided();
+    if matches!(decided, Some(Consent::DryRun | Consent::NoTerminal)) || plan.steps.is_empty() {
         let text = plan_screen(&plan, &remarks, width) + ending(&plan);
-        return Ok(CommandAnswer { text, is_well: !approve || plan.held.is_empty() });
+        return Ok(CommandAnswer { text, is_well: !confirmation.yes || plan.held.is_empty() });
+    }
+    if decided.is_none() {
+        print_now(&(plan_screen(&plan, &remarks, width) + "\n"))?;
     }
     if !is_meant {
         return Err(CommandFailure::Usage(
@@ -57,6 +64,10 @@ pub async fn run_recover(
              cluster with --context"
                 .to_owned(),
         ));
+    }
+    let consent = confirmation.ask("Recover these objects?").await;
+    if consent != Consent::Given {
+        return unconfirmed(consent);
     }
     let mut progress = ProgressPrinter::new();
     let announce = |number: usize, step: &RecoveryStep| {
@@ -72,19 +83,20 @@ pub async fn run_recover(
 async fn pin_and_open(
     connection: &ConnectionArguments,
     selection: &mut ObjectSelection,
+    pins: bool,
 ) -> Result<OpenedBackups, CommandFailure> {
-    let names = selection.clone().take_backups()?;
-    match names.as_slice() {
-        [] => {}
-        [name] => keep_named_backup(connection, name).await,
-        [_, second, ..] => {
-            let words =
-                format!("{second}: specify only one backup, and specify objects as KIND/NAME, such as secret/payment");
-            return Err(CommandFailure::Usage(words));
-        }
+    let selectors = selection.take_backups()?;
+    if let Some(second) = selectors.get(1).and_then(|backup| backup.name()) {
+        let words =
+            format!("{second}: specify only one backup, and specify objects as KIND/NAME, such as secret/payment");
+        return Err(CommandFailure::Usage(words));
     }
-    let backups = OpenedBackups::reach(connection, selection, None).await?;
-    if names.is_empty() {
+    let names = resolve_backups(connection, &selectors, Spelling::Released).await?;
+    if pins && let Some(name) = names.first() {
+        keep_named_backup(connection, name).await;
+    }
+    let backups = OpenedBackups::reach(connection, selection, &names, None).await?;
+    if pins && names.is_empty() {
         keep_opened_backup(connection, &backups.first).await;
     }
     Ok(backups)

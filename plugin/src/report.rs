@@ -14,14 +14,14 @@ use k8s_openapi::api::apps::v1::{DaemonSet, Deployment};
 use k8s_openapi::api::core::v1::{Node, Pod};
 use k8s_openapi::api::events::v1::Event;
 use kube::api::{DynamicObject, LogParams};
+use lifeboat_cli::output::OutputFormat;
 use lifeboat_crds::{EtcdBackup, EtcdBackupLocation, EtcdBackupSchedule, EtcdMember, EtcdRecovery, EtcdRestore};
 
 use crate::checks::examine;
-use crate::cli::PluginOutputFormat;
 use crate::cluster::{ClusterConnection, ReadableObjects};
 use crate::failure::CommandFailure;
 use crate::observed::{ObservedResult, PARTS, fetch_details, fetch_observed};
-use crate::output::{CommandAnswer, document, object_list};
+use crate::output::{CommandAnswer, object_list, render};
 use crate::status::doctor_screen;
 use redaction::CredentialRedaction;
 
@@ -62,7 +62,7 @@ impl ReportContent {
         let written = read.and_then(|objects| {
             let mut list = object_list(objects);
             redaction::strip(&mut list);
-            document(PluginOutputFormat::Yaml, &list)
+            render(OutputFormat::Yaml, "", &list)
         });
         match written {
             Ok(text) => self.add_text(format!("{name}.yaml"), &text),

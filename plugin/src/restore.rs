@@ -1,5 +1,7 @@
 //! `restore`: a request, its plan, its approval, its end. All of it lies in an EtcdRestore; nothing is decided here.
 
+mod approval;
+mod list;
 mod outcome;
 mod plan_screen;
 mod reapply;
@@ -7,24 +9,24 @@ mod request;
 mod undo;
 mod watch;
 
-use std::io::{BufRead, IsTerminal, Write};
 use std::time::{Duration, Instant};
 
 use kube::api::DynamicObject;
 use lifeboat_crds::condition::find;
 use lifeboat_crds::finding::{FindingKind, kind_of};
 use lifeboat_crds::restore::RestorePlan;
-use lifeboat_crds::{ConditionType, EtcdRestore, Reason};
+use lifeboat_crds::{ConditionType, EtcdMember, EtcdRestore, Reason};
 use lifeboat_decisions::restore::has_ended;
 use serde_json::json;
 
-use crate::cli::{PlanRestoreArguments, PluginRestoreCommand};
+use crate::cli::{ConnectionArguments, LONGEST_REQUEST, PlanRestoreArguments, PluginRestoreCommand, Spelling};
 use crate::cluster::{ClusterConnection, parse};
 use crate::failure::CommandFailure;
-use crate::output::{CommandAnswer, document, without_managers};
+use crate::output::{CommandAnswer, render, without_managers};
+use lifeboat_cli::confirm::Confirmation;
 use lifeboat_cli::progress::{ProgressMoment, ProgressPrinter};
 use plan_screen::plan_screen;
-use request::request;
+use request::{ClusterRequest, create_repair};
 
 /// Between two looks.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -33,18 +35,56 @@ const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Carries out a step of a restore.
 pub async fn run_restore(
-    cluster: &ClusterConnection,
+    connection: &ConnectionArguments,
     command: &PluginRestoreCommand,
     width: usize,
 ) -> Result<CommandAnswer, CommandFailure> {
+    let installed = async || ClusterConnection::connect(connection).await;
     match command {
-        PluginRestoreCommand::Plan(arguments) => run_plan(cluster, arguments, width).await,
-        PluginRestoreCommand::Approve { restore, code } => run_approve(cluster, restore, code.as_deref(), width).await,
-        PluginRestoreCommand::Watch { restore } => watch::run_watch(cluster, restore.as_deref()).await,
-        PluginRestoreCommand::Reapply { restore, dry_run } => reapply::run_reapply(cluster, restore, *dry_run).await,
-        PluginRestoreCommand::Cancel { restore } => run_cancel(cluster, restore).await,
-        PluginRestoreCommand::Undo(arguments) => undo::run_undo(cluster, arguments, width).await,
+        PluginRestoreCommand::Plan(arguments) => run_plan(connection, arguments, width).await,
+        PluginRestoreCommand::Approve(arguments) => approval::run_approve(&installed().await?, arguments, width).await,
+        PluginRestoreCommand::Create(arguments) => {
+            let request = ClusterRequest::of(&arguments.request, Spelling::Current)?;
+            let cluster = installed().await?;
+            let name = request.create(&cluster).await?;
+            approval::confirm_and_follow(&cluster, &name, true, arguments.confirmation, width).await
+        }
+        PluginRestoreCommand::Watch { restore } => {
+            // The API server is expected to hang for a while during a restore.
+            let request_timeout = connection.request_timeout.or(Some(LONGEST_REQUEST));
+            let cluster =
+                ClusterConnection::connect(&ConnectionArguments { request_timeout, ..connection.clone() }).await?;
+            watch::run_watch(&cluster, restore.as_deref()).await
+        }
+        PluginRestoreCommand::List { restore, output } => {
+            list::run_list(&installed().await?, restore.as_deref(), *output).await
+        }
+        PluginRestoreCommand::Describe { restore, output } => {
+            list::run_describe(&installed().await?, restore.as_deref(), *output, width).await
+        }
+        PluginRestoreCommand::Reapply { restore, dry_run } => {
+            reapply::run_reapply(&installed().await?, restore, *dry_run).await
+        }
+        PluginRestoreCommand::Cancel { restore } => run_cancel(&installed().await?, restore).await,
+        PluginRestoreCommand::Undo(arguments) => undo::run_undo(&installed().await?, arguments, width).await,
     }
+}
+
+/// `member repair`.
+pub async fn run_repair(
+    cluster: &ClusterConnection,
+    node: &str,
+    confirmation: Confirmation,
+    width: usize,
+) -> Result<CommandAnswer, CommandFailure> {
+    cluster.get::<EtcdMember>(node).await.map_err(|failure| match failure {
+        CommandFailure::NotFound(_) => CommandFailure::NotFound(format!(
+            "no agent has reported from a node named {node}. To see the nodes: kubectl lifeboat member list"
+        )),
+        other => other,
+    })?;
+    let name = create_repair(cluster, None, node).await?;
+    approval::confirm_and_follow(cluster, &name, true, confirmation, width).await
 }
 
 /// The words of `Ready`.
@@ -94,29 +134,50 @@ fn has_overridden_blocker(restore: &EtcdRestore) -> bool {
 }
 
 async fn run_plan(
-    cluster: &ClusterConnection,
+    connection: &ConnectionArguments,
     arguments: &PlanRestoreArguments,
     width: usize,
 ) -> Result<CommandAnswer, CommandFailure> {
-    let name = match request(arguments, &cluster.namespace, cluster.time().await?) {
-        Some((name, object)) => {
-            cluster.create::<EtcdRestore>(object).await?;
-            name
-        }
-        None => {
-            let name = arguments.restore.clone().unwrap_or_default();
-            if arguments.allow_unreadable_data {
-                cluster.patch::<EtcdRestore>(&name, json!({"spec": {"allowUnreadableData": true}})).await?;
+    let PlanRestoreArguments { request, member, output } = arguments;
+    let (cluster, name) = if let Some(node) = member {
+        let cluster = ClusterConnection::connect(connection).await?;
+        let name = create_repair(&cluster, request.name.as_deref().or(request.backup.as_deref()), node).await?;
+        (cluster, name)
+    } else {
+        let wanted = ClusterRequest::of(request, Spelling::Released)?;
+        let cluster = ClusterConnection::connect(connection).await?;
+        let name = find_or_create(&cluster, &wanted, request.allow_unreadable_data).await?;
+        (cluster, name)
+    };
+    let (object, is_well) = wait_for_plan(&cluster, &name).await?;
+    let screen = plan_screen(&parse(object.clone())?, cluster.time().await?, width);
+    Ok(CommandAnswer { text: render(output.output, &screen, &without_managers(object))?, is_well })
+}
+
+/// The name of the restore that `restore plan` shows: an existing one, or else a new one from a backup.
+async fn find_or_create(
+    cluster: &ClusterConnection,
+    request: &ClusterRequest<'_>,
+    allow_unreadable_data: bool,
+) -> Result<String, CommandFailure> {
+    let Some(word) = request.lone_word() else { return request.create(cluster).await };
+    match cluster.get::<EtcdRestore>(word).await {
+        Ok(_) if request.has_immutable_flags() => Err(CommandFailure::Usage(format!(
+            "restore {word} exists, and --lost, --hold and the identity cannot be changed. To plan another restore: \
+             kubectl lifeboat restore plan BACKUP --name NAME"
+        ))),
+        Ok(_) => {
+            if allow_unreadable_data {
+                cluster.patch::<EtcdRestore>(word, json!({"spec": {"allowUnreadableData": true}})).await?;
             }
-            name
+            Ok(word.to_owned())
         }
-    };
-    let (object, is_good) = wait_for_plan(cluster, &name).await?;
-    let text = match arguments.output.output {
-        Some(format) => document(format, &without_managers(object))?,
-        None => plan_screen(&parse(object)?, cluster.time().await?, width),
-    };
-    Ok(CommandAnswer { text, is_well: is_good })
+        Err(CommandFailure::NotFound(_)) => request.create(cluster).await.map_err(|failure| match failure {
+            CommandFailure::NotFound(why) => CommandFailure::NotFound(format!("there is no EtcdRestore {word}; {why}")),
+            other => other,
+        }),
+        Err(failure) => Err(failure),
+    }
 }
 
 /// The restore once its plan can be read, and whether the plan is free of blockers.
@@ -160,53 +221,6 @@ fn code_to_approve<'o>(name: &str, restore: &'o EtcdRestore) -> Result<&'o str, 
         }
         Some((_, words)) => refused(words),
         None => refused("there is no plan yet"),
-    }
-}
-
-async fn run_approve(
-    cluster: &ClusterConnection,
-    name: &str,
-    read: Option<&str>,
-    width: usize,
-) -> Result<CommandAnswer, CommandFailure> {
-    let restore: EtcdRestore = cluster.get_as(name).await?;
-    let code = code_to_approve(name, &restore)?;
-    match read {
-        Some(read) if read == code => {}
-        Some(_) => {
-            return Err(CommandFailure::NotDone(format!(
-                "the code does not match the current plan of restore {name}, which may have changed. Review the plan \
-                 again: kubectl lifeboat restore plan {name}"
-            )));
-        }
-        None => confirm(name, &plan_screen(&restore, cluster.time().await?, width))?,
-    }
-    // A plan that changes meanwhile has another code: this one starts nothing then.
-    cluster.patch::<EtcdRestore>(name, json!({"spec": {"approval": code}})).await?;
-    Ok(CommandAnswer::well(format!(
-        "Restore {name} is approved. To follow it: kubectl lifeboat restore watch {name}\n"
-    )))
-}
-
-/// Shows the plan, and has the person type its name.
-fn confirm(name: &str, plan: &str) -> Result<(), CommandFailure> {
-    if !std::io::stdin().is_terminal() {
-        let words = format!(
-            "specify the plan to approve with --code: `kubectl lifeboat restore plan {name}` shows the plan and its \
-             code"
-        );
-        return Err(CommandFailure::Usage(words));
-    }
-    let gone = |error: std::io::Error| CommandFailure::NotDone(format!("cannot ask for confirmation: {error}"));
-    let mut err = std::io::stderr();
-    write!(err, "{plan}\nTo approve this plan, type the name of the restore ({name}): ").map_err(gone)?;
-    err.flush().map_err(gone)?;
-    let mut typed = String::new();
-    std::io::stdin().lock().read_line(&mut typed).map_err(gone)?;
-    if typed.trim() == name {
-        Ok(())
-    } else {
-        Err(CommandFailure::NotDone("not approved; nothing was changed".to_owned()))
     }
 }
 

@@ -12,8 +12,10 @@ use crate::checks::{CheckArea, CheckResult, HealthCheck, examine, is_well};
 use crate::cli::OutputArguments;
 use crate::cluster::{ClusterConnection, ReadableObjects};
 use crate::failure::CommandFailure;
+use crate::freshness::{agent_staleness, location_staleness, next_run_text, operator_staleness};
+use crate::member;
 use crate::observed::{ObservedInstallation, ObservedResult, fetch_details, fetch_observed};
-use crate::output::{CommandAnswer, document};
+use crate::output::{CommandAnswer, render};
 use lifeboat_decisions::screen::{ScreenText, age};
 
 /// What programs read.
@@ -48,11 +50,11 @@ pub async fn run_status(
         observed.details = Some(fetch_details(cluster).await);
     }
     let checks = examine(&observed);
-    let text = match (output.output, look) {
-        (Some(format), _) => document(format, &health(&observed, &checks))?,
-        (None, StatusDetail::Short) => status_screen(&observed, &checks, width),
-        (None, StatusDetail::Close) => doctor_screen(&observed, &checks, width),
+    let screen = match look {
+        StatusDetail::Short => status_screen(&observed, &checks, width),
+        StatusDetail::Close => doctor_screen(&observed, &checks, width),
     };
+    let text = render(output.output, &screen, &health(&observed, &checks))?;
     Ok(CommandAnswer { text, is_well: is_well(&checks) })
 }
 
@@ -64,7 +66,7 @@ fn headline(observed: &ObservedInstallation, checks: &[HealthCheck]) -> String {
     let wrong = checks.iter().filter(|check| check.verdict == CheckResult::NotWell).count();
     let words = match wrong {
         0 if is_well(checks) => "healthy.".to_owned(),
-        0 => "no problems found, but some checks could not be run.".to_owned(),
+        0 => "no problems found, but some information is missing or stale.".to_owned(),
         1 => "NOT HEALTHY, 1 problem found.".to_owned(),
         more => format!("NOT HEALTHY, {more} problems found."),
     };
@@ -137,18 +139,17 @@ fn show(screen: &mut ScreenText, check: &HealthCheck, indent: &str) {
 
 /// The figures that people ask for first.
 fn figures(screen: &mut ScreenText, observed: &ObservedInstallation) {
-    let now = observed.now;
-    let rows = rows(&observed.schedules, |schedule| schedule_row(schedule, now));
+    let rows = rows(&observed.schedules, |schedule| schedule_row(schedule, observed));
     if !rows.is_empty() {
         screen.table(["SCHEDULE", "LAST SUCCESS", "NEXT", "KEPT", "READY"], &rows);
         screen.gap();
     }
-    let rows = self::rows(&observed.locations, |location| location_row(location, &observed.backups));
+    let rows = self::rows(&observed.locations, |location| location_row(location, observed));
     if !rows.is_empty() {
         screen.table(["LOCATION", "STORE", "BACKUPS", "SIZE", "READY"], &rows);
         screen.gap();
     }
-    let rows = self::rows(&observed.members, member_row);
+    let rows = self::rows(&observed.members, |member| member_row(member, observed));
     if !rows.is_empty() {
         screen.table(["NODE", "ETCD", "ROLE", "DATABASE", "READY"], &rows);
         screen.gap();
@@ -162,7 +163,11 @@ fn rows<K, const N: usize>(
     reading.as_ref().map_or(&[][..], |objects| &objects.items).iter().map(row).collect()
 }
 
-fn ready(conditions: &[Condition]) -> String {
+/// `is_stale` concerns this object alone.
+fn ready(conditions: &[Condition], is_stale: bool, observed: &ObservedInstallation) -> String {
+    if is_stale || operator_staleness(observed).is_some() {
+        return "stale".to_owned();
+    }
     find(conditions, ConditionType::Ready).map_or_else(|| "-".to_owned(), |ready| ready.status.clone())
 }
 
@@ -170,46 +175,49 @@ fn size(bytes: i64) -> String {
     Quantity::human(u64::try_from(bytes).unwrap_or(0)).to_string()
 }
 
-fn schedule_row(schedule: &EtcdBackupSchedule, now: Timestamp) -> [String; 5] {
+fn schedule_row(schedule: &EtcdBackupSchedule, observed: &ObservedInstallation) -> [String; 5] {
+    let now = observed.now;
     let status = schedule.status.clone().unwrap_or_default();
     let last =
         status.last_success_time.as_ref().map_or_else(|| "-".to_owned(), |time| format!("{} ago", age(time.0, now)));
-    let next = if schedule.spec.suspend { Some("suspended".to_owned()) } else { status.next_run_time.clone() };
+    let next = next_run_text(schedule, now);
     let kept = status.retained.as_ref().map(|kept| format!("{} ({})", kept.count, size(kept.bytes)));
     let name = schedule.metadata.name.clone().unwrap_or_default();
-    [name, last, next.unwrap_or_else(|| "-".into()), kept.unwrap_or_else(|| "-".into()), ready(&status.conditions)]
+    [
+        name,
+        last,
+        next.unwrap_or_else(|| "-".into()),
+        kept.unwrap_or_else(|| "-".into()),
+        ready(&status.conditions, false, observed),
+    ]
 }
 
 /// Counts the records: the location's own figures are of its last listing.
-fn location_row(location: &EtcdBackupLocation, backups: &ObservedResult<ReadableObjects<EtcdBackup>>) -> [String; 5] {
+fn location_row(location: &EtcdBackupLocation, observed: &ObservedInstallation) -> [String; 5] {
     let status = location.status.clone().unwrap_or_default();
     let name = location.metadata.name.clone().unwrap_or_default();
     let is_here = |backup: &&EtcdBackup| {
         backup.spec.location_ref.name == name && [Complete, Ready].into_iter().all(|type_| backup.is(type_))
     };
     let stored = |backup: &EtcdBackup| backup.status.as_ref().and_then(|status| status.stored_size_bytes).unwrap_or(0);
-    let (count, bytes) = match backups {
+    let (count, bytes) = match &observed.backups {
         Ok(backups) => {
             let here = backups.items.iter().filter(is_here);
             (here.clone().count().to_string(), size(here.map(stored).sum()))
         }
         Err(_) => ("?".to_owned(), "?".to_owned()),
     };
-    [name, status.provider.unwrap_or_else(|| "-".into()), count, bytes, ready(&status.conditions)]
+    let ready = ready(&status.conditions, location_staleness(location, observed.now).is_some(), observed);
+    [name, status.provider.unwrap_or_else(|| "-".into()), count, bytes, ready]
 }
 
-fn member_row(member: &EtcdMember) -> [String; 5] {
+fn member_row(member: &EtcdMember, observed: &ObservedInstallation) -> [String; 5] {
     let status = member.status.clone().unwrap_or_default();
-    let role = match (status.facts.is_leader, status.facts.is_learner) {
-        (Some(true), _) => "leader",
-        (_, Some(true)) => "learner",
-        (Some(false), _) => "follower",
-        (None, _) => "-",
-    };
+    let role = member::member_row(member, observed).role.map_or_else(|| "-".to_owned(), |role| role.to_lowercase());
     let database = status.facts.db_size.as_ref().map_or_else(|| "-".to_owned(), ToString::to_string);
     let version = status.facts.version.clone().unwrap_or_else(|| "-".into());
     let name = member.metadata.name.clone().unwrap_or_default();
-    [name, version, role.to_owned(), database, ready(&status.conditions)]
+    [name, version, role, database, ready(&status.conditions, agent_staleness(member, observed).is_some(), observed)]
 }
 
 #[cfg(test)]

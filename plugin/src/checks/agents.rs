@@ -3,12 +3,14 @@
 use jiff::SignedDuration;
 use k8s_openapi::api::apps::v1::DaemonSet;
 use k8s_openapi::api::core::v1::{ContainerStatus, Node, Pod};
+use lifeboat_crds::member::MemberFacts;
 use lifeboat_crds::order::room_needed;
 use lifeboat_crds::{EtcdMember, Quantity, Reason};
+use lifeboat_decisions::LARGEST_SKEW;
 use lifeboat_decisions::conditions::human_duration;
-use lifeboat_decisions::{LARGEST_SKEW, SILENCE};
 
-use super::{CheckArea, HealthCheck, ObjectHealth, listed, seen, standing};
+use super::{CheckArea, CheckResult, HealthCheck, ObjectHealth, listed, seen, stale_check, standing};
+use crate::freshness::agent_staleness;
 use crate::observed::{InstallationDetails, ObservedInstallation};
 
 /// Certificates that end sooner are to be renewed now.
@@ -33,7 +35,6 @@ pub(super) fn examine(observed: &ObservedInstallation) -> Vec<HealthCheck> {
             "no agent has ever reported from a control-plane node",
             cure,
         ));
-        return checks;
     }
     let mut good = Vec::new();
     for member in members {
@@ -48,17 +49,65 @@ pub(super) fn examine(observed: &ObservedInstallation) -> Vec<HealthCheck> {
         checks.push(HealthCheck::well(CheckArea::Etcd, format!("etcd can be backed up on {}", listed(&good))));
     }
     checks.extend(versions(members));
-    for (area, words) in [
-        (CheckArea::Certificates, "no etcd client certificate expires within 30 days"),
-        (CheckArea::Clocks, "the clocks of the control-plane nodes match the API server's clock"),
-        (CheckArea::Room, "there is enough disk space for a restore, and etcd is not close to its quota"),
-    ] {
-        if !checks.iter().any(|check| check.area == area) {
-            checks.push(HealthCheck::well(area, words));
+    let current = members.iter().filter(|member| agent_staleness(member, observed).is_none());
+    let current: Vec<&EtcdMember> = current.collect();
+    for measurement in &MEASUREMENTS {
+        if !checks.iter().any(|check| check.area == measurement.area) {
+            checks.push(measurement.without_problems(&current, members.len(), !good.is_empty()));
         }
     }
     checks.extend(own_clock(observed));
     checks
+}
+
+/// Something that is known only from the agents' reports.
+struct Measurement {
+    area: CheckArea,
+    subject: &'static str,
+    well: &'static str,
+    is_reported: fn(&MemberFacts) -> bool,
+}
+
+const MEASUREMENTS: [Measurement; 3] = [
+    Measurement {
+        area: CheckArea::Certificates,
+        subject: "the expiry of etcd's client certificates",
+        well: "no etcd client certificate expires within 30 days",
+        is_reported: |facts| facts.certificates.as_ref().is_some_and(|certificates| certificates.not_after.is_some()),
+    },
+    Measurement {
+        area: CheckArea::Clocks,
+        subject: "the time on the control-plane nodes",
+        well: "the clocks of the control-plane nodes match the API server's clock",
+        is_reported: |facts| facts.heartbeat_time.is_some(),
+    },
+    Measurement {
+        area: CheckArea::Room,
+        subject: "the disk space for a restore",
+        well: "there is enough disk space for a restore, and etcd is not close to its quota",
+        is_reported: |facts| {
+            facts.db_size_bytes.is_some() && facts.free_bytes.as_ref().is_some_and(|free| free.data_dir.is_some())
+        },
+    },
+];
+
+impl Measurement {
+    /// The finding if no report shows a problem. `current` are the members whose reports are not stale, out of `total`.
+    fn without_problems(&self, current: &[&EtcdMember], total: usize, has_healthy_agent: bool) -> HealthCheck {
+        let has_data = |member: &&&EtcdMember| member.status.as_ref().is_some_and(|s| (self.is_reported)(&s.facts));
+        let nodes: Vec<&str> = current.iter().filter(has_data).map(|member| name_of(member)).collect();
+        if nodes.is_empty() {
+            // A healthy agent has nothing to report if etcd needs no certificate, or its data is not mounted. That must
+            // not fail `status` permanently.
+            let verdict = if has_healthy_agent { CheckResult::Notice } else { CheckResult::Unknown };
+            return HealthCheck::new(self.area, verdict, format!("{} is unknown: no agent reports it", self.subject));
+        }
+        if nodes.len() < total {
+            let finding = format!("on {}, {}; this is unknown for the other nodes", listed(&nodes), self.well);
+            return HealthCheck::notice(self.area, finding);
+        }
+        HealthCheck::well(self.area, self.well)
+    }
 }
 
 fn name_of(member: &EtcdMember) -> &str {
@@ -82,14 +131,20 @@ fn health(member: &EtcdMember, observed: &ObservedInstallation) -> Option<Health
         "check that {node} is up, then read the log of its agent pod. To find the pod: kubectl -n {namespace} get pods \
          -o wide -l app.kubernetes.io/component=agent"
     );
-    match standing(conditions) {
-        ObjectHealth::Ready => {
-            // Where no operator judges it, silence is seen by the clocks alone.
-            let silence = observed.now.duration_since(member.status.as_ref()?.facts.heartbeat_time.as_ref()?.0);
-            let longest = SignedDuration::try_from(SILENCE).unwrap_or_default() + LARGEST_SKEW;
-            let words = || format!("the agent on {node} has not reported for {}", human_duration(silence));
-            (silence > longest).then(|| HealthCheck::not_well(CheckArea::Agents, words(), pods))
+    if let Some(staleness) = agent_staleness(member, observed) {
+        let mut check = stale_check(CheckArea::Agents, staleness, "the state of its etcd member is unknown");
+        if matches!(standing(conditions), ObjectHealth::Troubled(..)) {
+            check.verdict = CheckResult::NotWell;
         }
+        let is_deleted = observed.deleted_nodes.iter().any(|deleted| deleted == node);
+        let deleted = format!(
+            "run `lifeboat doctor` on a remaining control-plane node to check etcd's membership. To remove the stale \
+             record: kubectl -n {namespace} delete etcdmember {node}"
+        );
+        return Some(check.cured_by(if is_deleted { deleted } else { pods }));
+    }
+    match standing(conditions) {
+        ObjectHealth::Ready => None,
         ObjectHealth::Unseen => Some(HealthCheck::notice(
             CheckArea::Agents,
             format!("the operator has not evaluated the agent on {node} yet"),

@@ -23,8 +23,8 @@ pub(super) fn examine(observed: &ObservedInstallation) -> Vec<HealthCheck> {
         (
             Reason::ArchiveCorrupt,
             "backups are corrupt or were modified in the store",
-            "find out what else writes to the store, and create a new backup now: kubectl lifeboat schedule run \
-             SCHEDULE --wait"
+            "find out what else writes to the store, and create a new backup now: kubectl lifeboat backup create \
+             --wait"
                 .to_owned(),
         ),
     ] {
@@ -42,7 +42,7 @@ pub(super) fn examine(observed: &ObservedInstallation) -> Vec<HealthCheck> {
     if checks.is_empty() {
         checks.push(
             HealthCheck::notice(CheckArea::Backups, "there is no usable backup yet")
-                .cured_by("kubectl lifeboat schedule run SCHEDULE --wait"),
+                .cured_by("kubectl lifeboat backup create --wait"),
         );
     }
     checks

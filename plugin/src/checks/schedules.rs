@@ -56,8 +56,8 @@ fn of_schedule(schedule: &EtcdBackupSchedule, observed: &ObservedInstallation) -
         let finding = format!("schedule {name} has had no successful backup {since}: {}", late.message);
         let cure = if schedule.spec.suspend {
             format!(
-                "the schedule is suspended. To run it once: `kubectl lifeboat schedule run {name} --wait`. To resume \
-                 it, set spec.suspend to false"
+                "the schedule is paused. To run it once: `kubectl lifeboat schedule run {name} --wait`. To resume it: \
+                 `kubectl lifeboat schedule resume {name}`"
             )
         } else {
             again
@@ -66,7 +66,7 @@ fn of_schedule(schedule: &EtcdBackupSchedule, observed: &ObservedInstallation) -
     } else if schedule.spec.suspend {
         checks.push(HealthCheck::notice(
             CheckArea::Schedules,
-            format!("schedule {name} is suspended, and starts no backups automatically"),
+            format!("schedule {name} is paused (suspended), and starts no backups automatically"),
         ));
     }
     if let Some(failed) = failed(&status.conditions, ConditionType::Rehearsed).filter(|_| !schedule.spec.suspend) {

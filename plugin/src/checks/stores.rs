@@ -6,7 +6,8 @@ use lifeboat_decisions::LARGEST_SKEW;
 use lifeboat_decisions::conditions::human_duration;
 use lifeboat_decisions::restore_hold::hold_advice;
 
-use super::{CheckArea, HealthCheck, ObjectHealth, page, seen, standing};
+use super::{CheckArea, CheckResult, HealthCheck, ObjectHealth, page, seen, standing};
+use crate::freshness::location_staleness;
 use crate::observed::ObservedInstallation;
 use lifeboat_decisions::screen::age;
 
@@ -37,6 +38,13 @@ fn health(location: &EtcdBackupLocation, observed: &ObservedInstallation) -> Hea
     let status = location.status.clone().unwrap_or_default();
     match standing(&status.conditions) {
         ObjectHealth::Ready => {
+            if let Some(stale) = location_staleness(location, observed.now) {
+                return HealthCheck::new(
+                    CheckArea::Stores,
+                    CheckResult::Unknown,
+                    format!("{stale}: its status is stale"),
+                );
+            }
             let probed =
                 status.last_probe_time.as_ref().map(|time| format!(", last checked {} ago", age(time.0, observed.now)));
             HealthCheck::well(CheckArea::Stores, format!("location {name} is available{}", probed.unwrap_or_default()))

@@ -7,16 +7,22 @@ use lifeboat_decisions::screen::ScreenText;
 
 use super::{plan_of, ready_words};
 
+/// The plan alone, for a command that then asks.
+pub fn plan_text(restore: &EtcdRestore, now: Timestamp, width: usize) -> String {
+    let name = restore.metadata.name.as_deref().unwrap_or_default();
+    let mut screen = ScreenText::new(width);
+    write_plan(&mut screen, &format!("Restore {name}"), &plan_of(restore).cloned().unwrap_or_default(), now);
+    screen.into_text()
+}
+
 pub fn plan_screen(restore: &EtcdRestore, now: Timestamp, width: usize) -> String {
     let name = restore.metadata.name.as_deref().unwrap_or_default();
-    let plan = plan_of(restore).cloned().unwrap_or_default();
     let mut screen = ScreenText::new(width);
-    write_plan(&mut screen, &format!("Restore {name}"), &plan, now);
     screen.gap();
     match ready_words(restore) {
         Some((Some(Reason::AwaitingApproval), _)) => {
             screen.paragraph("Nothing was changed. To approve this plan and start the restore:");
-            let code = plan.approval_code.as_deref().unwrap_or_default();
+            let code = plan_of(restore).and_then(|plan| plan.approval_code.as_deref()).unwrap_or_default();
             screen.verbatim(&format!("kubectl lifeboat restore approve {name} --code {code}"));
         }
         Some((Some(Reason::PlanRefused), _)) => {
@@ -25,7 +31,7 @@ pub fn plan_screen(restore: &EtcdRestore, now: Timestamp, width: usize) -> Strin
         Some((_, words)) => screen.paragraph(words),
         None => {}
     }
-    screen.into_text()
+    plan_text(restore, now, width) + &screen.into_text()
 }
 
 #[cfg(test)]

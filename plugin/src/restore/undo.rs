@@ -1,7 +1,6 @@
 //! `restore undo`: an ordinary EtcdRestore of the safety backup that another restore took.
 
-use std::io::IsTerminal;
-
+use lifeboat_cli::confirm::Consent;
 use lifeboat_crds::condition::find;
 use lifeboat_crds::reference::KeySelector;
 use lifeboat_crds::restore::{ArchiveReference, ClusterRestore, Decryption, RestoreSource, SafetyBackup};
@@ -10,8 +9,9 @@ use lifeboat_decisions::restore::has_ended;
 use lifeboat_decisions::restore::undo::safety_backup_name;
 use serde_json::json;
 
+use super::approval::confirm_and_follow;
 use super::plan_screen::plan_screen;
-use super::{code_to_approve, is_true, run_approve, wait_for_plan, watch};
+use super::{is_true, wait_for_plan};
 use crate::cli::{SecretKey, UndoRestoreArguments};
 use crate::cluster::{ClusterConnection, parse};
 use crate::failure::CommandFailure;
@@ -20,7 +20,8 @@ use crate::output::CommandAnswer;
 /// Leaves room for a prefix and a number within the 253 characters of a name.
 const LONGEST_NAME: usize = 240;
 
-/// On a terminal it shows the plan, asks, and follows the restore. Elsewhere it ends with the plan, as `plan` does.
+/// On a terminal it shows the plan, asks, and follows the restore. In a script without `--yes` it ends with the
+/// plan, as `plan` does.
 pub async fn run_undo(
     cluster: &ClusterConnection,
     arguments: &UndoRestoreArguments,
@@ -38,22 +39,19 @@ pub async fn run_undo(
         }
         cluster.create::<EtcdRestore>(object).await?;
     }
-    if arguments.allow_unreadable_data {
+    if arguments.allow_unreadable_data && !(exists && arguments.confirmation.dry_run) {
         cluster.patch::<EtcdRestore>(&name, json!({"spec": {"allowUnreadableData": true}})).await?;
     }
-    let (object, is_well) = wait_for_plan(cluster, &name).await?;
-    let undo: EtcdRestore = parse(object)?;
-    if !std::io::stdin().is_terminal() || code_to_approve(&name, &undo).is_err() {
-        return Ok(CommandAnswer { text: plan_screen(&undo, cluster.time().await?, width), is_well });
+    if arguments.confirmation.decided() != Some(Consent::NoTerminal) {
+        return confirm_and_follow(cluster, &name, !exists, arguments.confirmation, width).await;
     }
-    run_approve(cluster, &name, None, width).await?;
-    watch::run_watch(cluster, Some(&name)).await
+    let (object, is_well) = wait_for_plan(cluster, &name).await?;
+    Ok(CommandAnswer { text: plan_screen(&parse(object)?, cluster.time().await?, width), is_well })
 }
 
 /// Timeouts, kubelet restarts and the identity are those of the restore. Lost nodes are not: they may have rejoined.
 fn undo_request(restore: &EtcdRestore, arguments: &UndoRestoreArguments) -> Result<ClusterRestore, CommandFailure> {
-    let UndoRestoreArguments { restore: name, lost, identity_file, identity_secret, allow_unreadable_data: _ } =
-        arguments;
+    let UndoRestoreArguments { restore: name, lost, identity_file, identity_secret, .. } = arguments;
     let refused = |why: &str| CommandFailure::NotDone(format!("restore {name} cannot be undone: {why}"));
     let original = restore
         .spec
@@ -142,6 +140,7 @@ mod tests {
             identity_file: None,
             identity_secret: None,
             allow_unreadable_data: false,
+            confirmation: Default::default(),
         };
         undo_request(restore, &arguments)
     }
