@@ -114,7 +114,12 @@ async fn kubectl_completes_commands_and_names() -> Result<()> {
     let name = "completed";
     let cluster = Plain.attach(name).await?;
     cluster.apply(&schedule(name, "@yearly", "nowhere")).await?;
-    for (typed, expected) in [(&["backup", ""][..], name), (&["restore", ""], "approve"), (&["st"], "status")] {
+    for (typed, expected) in [
+        (&["schedule", "run", ""][..], name),
+        (&["backup", ""], "describe"),
+        (&["restore", ""], "approve"),
+        (&["st"], "status"),
+    ] {
         admin(&cluster)?.kubectl(&[&["__complete", "lifeboat"], typed].concat()).await?.ended(0, &[expected, ":4"])?;
     }
     cluster.shutdown().await
@@ -160,7 +165,7 @@ async fn a_report_holds_no_secret_and_overwrites_no_file() -> Result<()> {
     let file = cluster.bed.dir().join("report.tar.gz");
     let all = run("tar", &["--extract", "--to-stdout", "--gzip", "--file", &file.to_string_lossy()]).await?;
     // The last is a heading of the doctor screen.
-    for kept in ["kind: EtcdBackupSchedule", "example.org/note", "kind: EtcdMember", "\nStores\n"] {
+    for kept in ["kind: EtcdBackupSchedule", "example.org/note", "kind: EtcdMember", "\nLocations\n"] {
         ensure!(all.contains(kept), "{kept} is missing");
     }
     let secrets = secrets(&cluster).await?;
@@ -183,6 +188,10 @@ async fn every_command_names_the_permission_that_is_missing() -> Result<()> {
         ("backup nightly --wait", "get etcdbackupschedules"),
         ("backup", "list etcdbackupschedules"),
         ("list", "list etcdbackups"),
+        ("backup list", "list etcdbackups"),
+        ("backup delete b --yes", "get etcdbackups"),
+        ("schedule list", "list etcdbackupschedules"),
+        ("restore list", "list etcdrestores"),
         ("pin b --reason r", "patch etcdbackups"),
         ("unpin b", "patch etcdbackups"),
         ("restore plan --from-backup b", "create etcdrestores"),
@@ -262,7 +271,7 @@ async fn a_deleted_namespace_is_recovered() -> Result<()> {
     cluster.bed.kubectl(&["delete", "namespace", name]).await?;
     ensure!(change_of_secret(&admin, &format!("{backup} -n {name}")).await? == "Deleted");
     let recover = format!("recover {backup} -n {name}");
-    let plan = admin.lifeboat(&recover, 0, &["--approve"]).await?;
+    let plan = admin.lifeboat(&recover, 0, &["--yes"]).await?;
     assert_message("recover_plans_to_create", line_naming(&plan.out, "Secret deleted/payment")?);
     cluster.wait_true("etcdb", &backup, "Pinned").await?;
     let read = ["-n", name, "get", "secret", "payment", "--ignore-not-found", "-o", "jsonpath={.data.key}"];
