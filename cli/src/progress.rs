@@ -1,7 +1,9 @@
 //! How far something is, on standard error: one line that changes on a terminal, a line for each change elsewhere.
 
 use std::io::{IsTerminal, Write};
+use std::time::{Duration, Instant};
 
+use lifeboat_crds::Quantity;
 use lifeboat_decisions::screen::printable;
 
 /// What was shown last.
@@ -64,6 +66,35 @@ impl ProgressPrinter {
             let _ = std::io::stderr().flush();
             self.shown.clear();
         }
+    }
+}
+
+/// Progress that is shown only on a terminal, and removed when this is dropped. Cron and logs stay quiet.
+#[derive(Debug, Default)]
+pub struct TerminalProgress {
+    printer: ProgressPrinter,
+    updated: Option<Instant>,
+}
+
+impl TerminalProgress {
+    const INTERVAL: Duration = Duration::from_millis(500);
+
+    /// Shows how many bytes are done.
+    pub fn show(&mut self, done: u64, total: u64) {
+        if self.updated.is_none_or(|time| time.elapsed() >= Self::INTERVAL) {
+            self.status(&format!("{}of {}", bar(done.try_into().ok(), total.try_into().ok()), Quantity::human(total)));
+        }
+    }
+
+    pub fn status(&mut self, text: &str) {
+        self.printer.show(&ProgressMoment { stage: String::new(), figures: text.to_owned() });
+        self.updated = Some(Instant::now());
+    }
+}
+
+impl Drop for TerminalProgress {
+    fn drop(&mut self) {
+        self.printer.clear();
     }
 }
 

@@ -52,6 +52,9 @@ pub struct BackupSelector {
 }
 
 impl BackupSelector {
+    /// The IDs of these arguments, for `conflicts_with_all`.
+    pub const ARGUMENTS: [&str; 4] = ["backup", "from_backup", "at", "schedule"];
+
     pub fn named(backup: &str) -> Self {
         Self { backup: Some(backup.to_owned()), ..Self::default() }
     }

@@ -5,21 +5,27 @@
 //! anything there, and only by those whose archives they are. A location holds what its
 //! manifests say, whether or not any EtcdBackup knows of it.
 
+mod backup_name;
 mod change;
 mod cluster_archives;
 mod clusters;
 mod documents;
 mod fetch;
 pub mod file;
+mod location_arguments;
 mod manifest_file;
 mod output;
 mod ownership_check;
+mod read_commands;
 mod retention;
+pub mod saved_locations;
 mod trust;
+pub mod typed_flags;
 
-use std::io::Write;
 use std::path::{Path, PathBuf};
 
+use jiff::Timestamp;
+use lifeboat_cli::selector::{BackupSelector, WantedBackup};
 use lifeboat_crds::BackupId;
 use lifeboat_crds::manifest::Manifest;
 use lifeboat_crds::signing::SignatureState;
@@ -28,18 +34,21 @@ use lifeboat_snapshot::CheckedSnapshot;
 use lifeboat_storage::StoreError;
 use tokio_util::sync::CancellationToken;
 
-use self::change::{DeleteArguments, PinArguments, UnpinArguments, run_delete, run_pin, run_unpin};
+pub use self::backup_name::parse_backup_name;
+pub use self::change::{DeleteArguments, PinArguments, UnpinArguments, run_delete, run_pin, run_unpin};
 pub use self::cluster_archives::{ClusterArchives, print_remark};
 #[cfg(any(test, feature = "fixtures"))]
 pub use self::fetch::fetched_manifest;
 pub use self::fetch::{FetchError, FetchOptions, FetchTarget, prove_archive, read_identities};
-use self::file::{LocationFile, LocationFileError, StoreKeyArguments};
+use self::file::LocationFileError;
+pub use self::location_arguments::{ArchiveLocationArguments, LocationSelector, StateArguments, is_typed};
 pub use self::manifest_file::{read_manifest_beside, write_manifest_beside};
-use self::output::ArchiveOutputFormat;
 pub use self::output::{ArchiveProof, ListedArchive, ShownArchive};
-pub use self::retention::JudgedArchive;
-use self::retention::{RetentionArguments, run_retention};
-use self::trust::TrustArguments;
+pub use self::read_commands::{
+    DescribeArguments, DownloadArguments, ListArguments, VerifyArguments, run_describe, run_download, run_list,
+    run_verify,
+};
+pub use self::retention::{JudgedArchive, RetentionArguments, run_retention};
 pub use self::trust::describe_signature;
 use crate::archive::read::ArchiveReadError;
 use crate::archive_tasks::ArchiveTaskError;
@@ -47,126 +56,19 @@ use crate::location::LocationError;
 use crate::manifest::{FoundManifest, ManifestError};
 use crate::partial_file::PartialFileError;
 
-/// Manage the backups in a location, without the Kubernetes API.
-#[derive(Debug, clap::Subcommand)]
-pub enum ArchiveCommand {
-    /// List the backups of a cluster, newest first.
-    List {
-        /// The location.
-        #[command(flatten)]
-        place: ArchiveLocationArguments,
-        /// Output format.
-        #[arg(short, long, value_enum, default_value_t)]
-        output: ArchiveOutputFormat,
-    },
-    /// Show the details of a backup: its source, size, revision and verification.
-    Describe {
-        /// The backup.
-        #[command(flatten)]
-        which: ArchiveSelector,
-        /// Output format.
-        #[arg(short, long, value_enum, default_value_t = ArchiveOutputFormat::Yaml)]
-        output: ArchiveOutputFormat,
-    },
-    /// Read a backup and verify its checksums, database structure and content.
-    Verify {
-        /// The backup.
-        #[command(flatten)]
-        which: ArchiveSelector,
-        /// The key that decrypts the backup.
-        #[command(flatten)]
-        unlock: IdentityArguments,
-        /// Output format.
-        #[arg(short, long, value_enum, default_value_t)]
-        output: ArchiveOutputFormat,
-    },
-    /// Download and verify a backup, and write its snapshot to a file for `etcdutl snapshot restore`.
-    Fetch {
-        /// The backup.
-        #[command(flatten)]
-        which: ArchiveSelector,
-        /// The key that decrypts the backup.
-        #[command(flatten)]
-        unlock: IdentityArguments,
-        /// File to write; it must not exist. `{time}` in the name is replaced with the time of the backup.
-        #[arg(long)]
-        file: PathBuf,
-        /// Output format.
-        #[arg(short, long, value_enum, default_value_t)]
-        output: ArchiveOutputFormat,
-    },
-    /// Permanently delete a backup. A pinned backup cannot be deleted.
-    Delete(DeleteArguments),
-    /// Protect a backup from deletion until you unpin it.
-    Pin(PinArguments),
-    /// Remove the pin from a backup, so that retention can delete it.
-    Unpin(UnpinArguments),
-    /// Show which backups a retention policy would keep or delete, and why. Add --yes to apply the policy.
-    Retention(RetentionArguments),
-}
-
-/// Where backups are stored.
-#[derive(Debug, clap::Args)]
-pub struct ArchiveLocationArguments {
-    /// Location file: the YAML of an EtcdBackupLocation. Credentials are read from the file that `credentialsFile`
-    /// specifies next to the bucket (with the lines AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…, or the variables
-    /// of another store), from the location's Secret in the same file, or from the store's usual environment variables.
-    /// The CA is read from `caBundleFile`, or from the location's ConfigMap in the same file. For a directory, set
-    /// `spec.directory.path`.
-    #[arg(long, value_name = "FILE", env = "LIFEBOAT_LOCATION")]
-    location: PathBuf,
-    /// Name of the location, if the file describes several.
-    #[arg(long, value_name = "NAME", env = "LIFEBOAT_LOCATION_NAME")]
-    name: Option<String>,
-    /// UID of the cluster's kube-system namespace, if the location contains backups of several clusters.
-    #[arg(long, value_name = "UID", env = "LIFEBOAT_CLUSTER")]
-    cluster: Option<String>,
-    /// Credentials for the store.
-    #[command(flatten)]
-    keys: StoreKeyArguments,
-    /// The signing keys to trust.
-    #[command(flatten)]
-    trust: TrustArguments,
-}
-
-impl ArchiveLocationArguments {
-    /// The location, as its file describes it.
-    pub fn read_location_file(&self) -> Result<LocationFile, LocationFileError> {
-        LocationFile::read_named(&self.location, self.name.as_deref())
-    }
-
-    /// The flags that select this location, for a command that is printed to be copied.
-    pub fn command_line(&self) -> String {
-        use lifeboat_master::host::shell_words::{shell_path, shell_word};
-        let more = [("--location-name", &self.name), ("--cluster", &self.cluster)].into_iter();
-        let more = more.filter_map(|(flag, value)| Some(format!(" {flag} {}", shell_word(value.as_ref()?))));
-        let file = std::path::absolute(&self.location).unwrap_or_else(|_| self.location.clone());
-        format!("--location {}{}", shell_path(&file), more.collect::<String>())
-    }
-
-    /// Selects this cluster's archives, unless `--cluster` was given.
-    pub fn default_to_cluster(&mut self, uid: &str) {
-        self.cluster.get_or_insert_with(|| uid.to_owned());
-    }
-
-    /// Whether `--trust-keys` was given.
-    pub const fn names_trusted_keys(&self) -> bool {
-        !self.trust.trust_keys.is_empty()
-    }
-
-    pub const fn keys(&self) -> &StoreKeyArguments {
-        &self.keys
-    }
-}
-
-/// Selects one backup.
+/// Selects one backup in a location.
 #[derive(Debug, clap::Args)]
 pub struct ArchiveSelector {
-    /// The backup: its ID, the name of its EtcdBackup, or `latest`.
-    backup: String,
-    /// The location.
     #[command(flatten)]
-    place: ArchiveLocationArguments,
+    pub backup: BackupSelector,
+    #[command(flatten)]
+    pub place: ArchiveLocationArguments,
+}
+
+impl ArchiveSelector {
+    pub fn wanted(&self) -> Result<WantedBackup, ArchiveError> {
+        self.backup.wanted(Timestamp::now()).map_err(ArchiveError::Usage)
+    }
 }
 
 /// The key that decrypts an encrypted backup.
@@ -193,6 +95,9 @@ impl IdentityArguments {
 /// Why a command did not do what was asked.
 #[derive(Debug, thiserror::Error)]
 pub enum ArchiveError {
+    /// The command line is invalid in a way that its parser cannot see.
+    #[error("{0}")]
+    Usage(String),
     /// The location's file cannot be used.
     #[error(transparent)]
     File(#[from] LocationFileError),
@@ -282,9 +187,10 @@ pub enum ArchiveError {
 }
 
 impl ArchiveError {
-    /// The exit code (docs/reference/host-files.md): 1 failed, 4 refused before anything was done.
+    /// The exit code (docs/reference/host-files.md): 1 failed, 2 invalid, 4 refused before anything was done.
     pub fn exit_code(&self) -> u8 {
         match self {
+            Self::Usage(_) => 2,
             Self::File(_)
             | Self::Keys(_)
             | Self::SeveralClusters { .. }
@@ -310,47 +216,6 @@ impl ArchiveError {
             | Self::NotDeleted(_)
             | Self::Output(_) => 1,
         }
-    }
-}
-
-/// Runs a command; what it has to say goes to `out`.
-pub async fn run_archive_command(
-    command: ArchiveCommand,
-    out: &mut (dyn Write + Send),
-    cancel: &CancellationToken,
-) -> Result<(), ArchiveError> {
-    match command {
-        ArchiveCommand::List { place, output } => {
-            let shelf = ClusterArchives::open(&place, cancel).await?;
-            let archives = shelf.archives().await?;
-            until_closed(output::write_list(out, output, &archives))
-        }
-        ArchiveCommand::Describe { which, output } => {
-            let (shelf, found) = ClusterArchives::open_one(&which, cancel).await?;
-            until_closed(output::write_manifest(out, output, &found))?;
-            shelf.warn_of_unread_keys(&found);
-            refuse_altered(&found)
-        }
-        ArchiveCommand::Verify { which, unlock, output } => {
-            let wanted = FetchOptions { target: None, identities: read_identities(unlock.identity.as_deref())? };
-            let (shelf, found) = ClusterArchives::open_one(&which, cancel).await?;
-            refuse_altered(&found)?;
-            let manifest = &found.manifest;
-            let facts =
-                prove_archive(shelf.store.as_ref(), &shelf.data_key(manifest)?, manifest, wanted, cancel).await?;
-            shelf.warn_of_unread_keys(&found);
-            until_closed(output::write_proof(out, output, &found, &facts, None))?;
-            refuse_left_out(&shelf)
-        }
-        ArchiveCommand::Fetch { which, unlock, file, output } => {
-            let target = |manifest: &Manifest| Ok(FetchTarget::new(&file, manifest)?);
-            let FetchedArchive { found, facts, file, .. } = fetch_archive(&which, &unlock, target, cancel).await?;
-            until_closed(output::write_proof(out, output, &found, &facts, Some(&file)))
-        }
-        ArchiveCommand::Delete(arguments) => run_delete(arguments, out, cancel).await,
-        ArchiveCommand::Pin(arguments) => run_pin(arguments, out, cancel).await,
-        ArchiveCommand::Unpin(arguments) => run_unpin(arguments, out, cancel).await,
-        ArchiveCommand::Retention(arguments) => run_retention(arguments, out, cancel).await,
     }
 }
 
@@ -399,12 +264,6 @@ fn until_closed(written: std::io::Result<()>) -> Result<(), ArchiveError> {
         Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => Ok(()),
         written => Ok(written?),
     }
-}
-
-/// Whoever has `latest` verified day by day relies on it that the newest archive is meant.
-fn refuse_left_out(shelf: &ClusterArchives) -> Result<(), ArchiveError> {
-    let left_out = shelf.left_out();
-    if left_out.is_empty() { Ok(()) } else { Err(ArchiveError::LeftOut(left_out.join("; "))) }
 }
 
 /// An altered manifest is worse than none: what it says of the archive proves nothing.

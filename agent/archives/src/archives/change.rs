@@ -3,11 +3,13 @@
 use std::io::Write;
 
 use jiff::Timestamp;
+use lifeboat_cli::confirm::Confirmation;
+use lifeboat_cli::output::OutputFormat;
 use tokio_util::sync::CancellationToken;
 
 use super::cluster_archives::ClusterArchives;
-use super::output::{ArchiveOutputFormat, write_manifest};
-use super::ownership_check::{OwnershipArguments, confirm_change};
+use super::output::write_description;
+use super::ownership_check::{OwnershipArguments, confirm_deletion};
 use super::{ArchiveError, ArchiveSelector};
 use crate::archive_tasks::{ArchiveDeletion, delete_archive, remove_pin, write_pin};
 use crate::manifest::FoundManifest;
@@ -21,9 +23,8 @@ pub struct DeleteArguments {
     /// The ownership check.
     #[command(flatten)]
     right: OwnershipArguments,
-    /// Delete without asking for confirmation.
-    #[arg(long)]
-    yes: bool,
+    #[command(flatten)]
+    confirmation: Confirmation,
 }
 
 /// The backup to pin.
@@ -33,7 +34,7 @@ pub struct PinArguments {
     #[command(flatten)]
     which: ArchiveSelector,
     /// Reason for keeping the backup. It is stored with the pin.
-    #[arg(long, value_name = "TEXT")]
+    #[arg(long, value_name = "TEXT", default_value = "pinned manually")]
     reason: String,
     /// The ownership check.
     #[command(flatten)]
@@ -57,17 +58,21 @@ pub async fn run_delete(
     out: &mut (dyn Write + Send),
     cancel: &CancellationToken,
 ) -> Result<(), ArchiveError> {
-    let DeleteArguments { which, right, yes } = arguments;
+    let DeleteArguments { mut which, right, confirmation } = arguments;
+    which.place.use_state_dir(&right.state.state_dir);
     let (shelf, found) = ClusterArchives::open_one(&which, cancel).await?;
-    let manifest = &found.manifest;
+    let found = shelf.with_listing(found).await?;
+    let manifest = &found.manifest.manifest;
     let place = shelf.archive_handle(&manifest.backup_id);
     if let Some(pin) = place.pin().await? {
         return Err(crate::archive_tasks::ArchiveTaskError::Pinned(pin.reason).into());
     }
     right.check(&shelf).await?;
-    write_manifest(out, ArchiveOutputFormat::Table, &found)?;
+    write_description(out, OutputFormat::Text, &found)?;
     let question = format!("Permanently delete {} from {}?", manifest.backup_id, shelf.store.describe());
-    confirm_change(out, yes, &question, cancel).await?;
+    if !confirm_deletion(confirmation, &question, cancel).await? {
+        return Ok(());
+    }
     let deletion =
         ArchiveDeletion { by: "lifeboat backup delete".to_owned(), reasons: Vec::new(), now: Timestamp::now() };
     delete_archive(&place, &deletion).await?;
@@ -80,7 +85,8 @@ pub async fn run_pin(
     out: &mut (dyn Write + Send),
     cancel: &CancellationToken,
 ) -> Result<(), ArchiveError> {
-    let PinArguments { which, reason, right } = arguments;
+    let PinArguments { mut which, reason, right } = arguments;
+    which.place.use_state_dir(&right.state.state_dir);
     let (shelf, FoundManifest { manifest, signature: _ }) = ClusterArchives::open_one(&which, cancel).await?;
     right.check(&shelf).await?;
     let pin = write_pin(&shelf.archive_handle(&manifest.backup_id), &reason, Timestamp::now()).await?;
@@ -93,7 +99,8 @@ pub async fn run_unpin(
     out: &mut (dyn Write + Send),
     cancel: &CancellationToken,
 ) -> Result<(), ArchiveError> {
-    let UnpinArguments { which, right } = arguments;
+    let UnpinArguments { mut which, right } = arguments;
+    which.place.use_state_dir(&right.state.state_dir);
     let (shelf, FoundManifest { manifest, signature: _ }) = ClusterArchives::open_one(&which, cancel).await?;
     right.check(&shelf).await?;
     remove_pin(&shelf.archive_handle(&manifest.backup_id)).await?;

@@ -10,13 +10,16 @@ use std::time::Duration;
 
 use futures::{StreamExt, stream};
 use jiff::{SignedDuration, Timestamp};
+use lifeboat_cli::progress::TerminalProgress;
+use lifeboat_cli::rows::BackupRow;
+use lifeboat_cli::selector::WantedBackup;
 use lifeboat_crds::manifest::Manifest;
 use lifeboat_crds::signing::{KnownKeys, SignatureState};
 use lifeboat_crds::{BackupId, layout};
 use lifeboat_storage::{ErrorClass, ObjectKey, ObjectStore, StoreError};
 use tokio_util::sync::CancellationToken;
 
-use super::clusters::{known_cluster, only_cluster};
+use super::clusters::{default_cluster, known_cluster};
 use super::trust::TrustedKeys;
 use super::{ArchiveError, ArchiveLocationArguments, ArchiveSelector};
 use crate::archive_tasks;
@@ -36,6 +39,8 @@ pub struct ClusterArchives {
     pub store: Arc<dyn ObjectStore>,
     /// UID of the cluster's kube-system namespace.
     pub cluster: String,
+    /// Whether `cluster` was chosen among several because it is this node's.
+    pub is_one_of_several: bool,
     /// Ends whatever goes on.
     pub cancel: CancellationToken,
     trusted: TrustedKeys,
@@ -49,18 +54,41 @@ pub struct FoundArchive {
     pub manifest: FoundManifest,
 }
 
+/// Why a backup cannot be restored, as far as a listing shows.
+#[derive(Clone, Copy, Debug)]
+pub enum ArchiveDefect {
+    Missing,
+    WrongSize,
+    PartlyDeleted,
+}
+
+impl ArchiveDefect {
+    pub const fn description(self) -> &'static str {
+        match self {
+            Self::Missing => "its data is missing",
+            Self::WrongSize => "its data has the wrong size",
+            Self::PartlyDeleted => "it is being deleted",
+        }
+    }
+}
+
 impl FoundArchive {
-    /// Why nobody can restore from it, as far as a listing tells. Scripts compare these words: `trouble` in JSON.
-    pub fn defect(&self) -> Option<&'static str> {
+    pub fn find_defect(&self) -> Option<ArchiveDefect> {
         let Manifest { data, archive, .. } = &self.manifest.manifest;
         match self.listed.size_of(data) {
-            None => Some("its data is gone"),
-            Some(size) if i64::try_from(size) != Ok(archive.size_bytes) => {
-                Some("its data has another size than was written")
-            }
-            Some(_) if self.listed.is_expired => Some("it was given up, and its deletion is not finished"),
-            Some(_) => None,
+            None => Some(ArchiveDefect::Missing),
+            Some(size) if i64::try_from(size) != Ok(archive.size_bytes) => Some(ArchiveDefect::WrongSize),
+            Some(_) => self.listed.is_expired.then_some(ArchiveDefect::PartlyDeleted),
         }
+    }
+
+    /// The defect as `trouble` in JSON. Scripts compare these phrases.
+    pub fn defect(&self) -> Option<&'static str> {
+        self.find_defect().map(|defect| match defect {
+            ArchiveDefect::Missing => "its data is gone",
+            ArchiveDefect::WrongSize => "its data has another size than was written",
+            ArchiveDefect::PartlyDeleted => "it was given up, and its deletion is not finished",
+        })
     }
 }
 
@@ -68,18 +96,25 @@ impl ClusterArchives {
     /// Opens a location.
     pub async fn open(place: &ArchiveLocationArguments, cancel: &CancellationToken) -> Result<Self, ArchiveError> {
         let trusted = place.trust.read()?;
-        let store = place.read_location_file()?.open(&place.keys).await?;
-        let cluster = match &place.cluster {
-            Some(cluster) => known_cluster(store.as_ref(), cluster, cancel).await?,
-            None => only_cluster(store.as_ref(), cancel).await?,
+        let store = place.read_location_file()?.open(place.keys()).await?;
+        let (cluster, is_one_of_several) = match &place.cluster {
+            Some(cluster) => (known_cluster(store.as_ref(), cluster, cancel).await?, false),
+            None => default_cluster(store.as_ref(), &place.state_dir, cancel).await?,
         };
-        Ok(Self { store, cluster, cancel: cancel.clone(), trusted, left_out: Mutex::default() })
+        Ok(Self { store, cluster, is_one_of_several, cancel: cancel.clone(), trusted, left_out: Mutex::default() })
     }
 
     /// The archives of a cluster in a store that is open.
     pub fn within(store: Arc<dyn ObjectStore>, cluster: &str, known: KnownKeys, cancel: &CancellationToken) -> Self {
         let trusted = TrustedKeys { known, ..TrustedKeys::default() };
-        Self { store, cluster: cluster.to_owned(), cancel: cancel.clone(), trusted, left_out: Mutex::default() }
+        Self {
+            store,
+            cluster: cluster.to_owned(),
+            is_one_of_several: false,
+            cancel: cancel.clone(),
+            trusted,
+            left_out: Mutex::default(),
+        }
     }
 
     /// The archives of cluster `me` in a store, for tests.
@@ -93,27 +128,42 @@ impl ClusterArchives {
         which: &ArchiveSelector,
         cancel: &CancellationToken,
     ) -> Result<(Self, FoundManifest), ArchiveError> {
-        Self::open_wanted(&which.place, &which.backup, cancel).await
+        Self::open_wanted(&which.place, &which.wanted()?, cancel).await
     }
 
     /// As [`Self::open_one`], for who asks by other flags.
     pub async fn open_wanted(
         place: &ArchiveLocationArguments,
-        wanted: &str,
+        wanted: &WantedBackup,
         cancel: &CancellationToken,
     ) -> Result<(Self, FoundManifest), ArchiveError> {
-        let shelf = Self::open(place, cancel).await?;
-        if let Some(found) = shelf.find(wanted).await? {
-            return Ok((shelf, found));
+        let archives = Self::open(place, cancel).await?;
+        let found = archives.select(wanted).await?;
+        Ok((archives, found))
+    }
+
+    /// The backup that is wanted, or an error that explains why there is none.
+    pub async fn select(&self, wanted: &WantedBackup) -> Result<FoundManifest, ArchiveError> {
+        if let Some(found) = self.find(wanted).await? {
+            return Ok(found);
         }
-        let place = shelf.store.describe();
-        match shelf.newest_of_all().await? {
-            Some(only) if wanted == "latest" => Err(ArchiveError::Refused(format!(
-                "{place} contains only safety backups, which a restore takes before it replaces the data. `latest` \
-                 never selects a safety backup. To use the newest one, specify its ID: {}",
-                only.manifest.backup_id
-            ))),
-            Some(_) | None => Err(ArchiveError::NoSuchArchive { place, wanted: wanted.to_owned() }),
+        let place = self.store.describe();
+        if let WantedBackup::Named(name) = wanted {
+            return Err(ArchiveError::NoSuchArchive { place, wanted: name.clone() });
+        }
+        let all = self.archives().await?;
+        let rows: Vec<BackupRow> = all.iter().map(|found| BackupRow::from(&found.manifest.manifest)).collect();
+        // If there is one now, it was completed in this moment.
+        let why = wanted.choose(&rows).err().unwrap_or_else(|| "the backups have changed: try again".to_owned());
+        Err(ArchiveError::Refused(format!("in {place}, {why}")))
+    }
+
+    /// Adds what only a listing shows: whether the backup is pinned, and whether its data is there.
+    pub async fn with_listing(&self, manifest: FoundManifest) -> Result<FoundArchive, ArchiveError> {
+        let id = &manifest.manifest.backup_id;
+        match self.listed().await?.into_iter().find(|listed| listed.id == *id) {
+            Some(listed) => Ok(FoundArchive { listed, manifest }),
+            None => Err(ArchiveError::NoSuchArchive { place: self.store.describe(), wanted: id.to_string() }),
         }
     }
 
@@ -134,17 +184,19 @@ impl ClusterArchives {
         Ok(Some(format!("{words}; {other}")))
     }
 
-    /// The archive of a backupId, `latest`, that is the newest that somebody asked for, or the newest that was made
-    /// for an EtcdBackup of this name.
-    async fn find(&self, wanted: &str) -> Result<Option<FoundManifest>, ArchiveError> {
-        let Ok(id) = wanted.parse::<BackupId>() else {
-            // A restore that failed, or was not what one wanted, is tried again by the same words: its own safety
-            // backup is not meant.
-            let is_meant = |FoundManifest { manifest, signature: _ }: &FoundManifest| match wanted {
-                "latest" => !manifest.is_safety(),
-                name => manifest.object.name == name,
-            };
-            return self.newest(is_meant).await;
+    /// The newest backup that matches. One whose data is missing is not skipped: `verify latest` must report it.
+    pub async fn find(&self, wanted: &WantedBackup) -> Result<Option<FoundManifest>, ArchiveError> {
+        let (id, at) = match wanted {
+            WantedBackup::Named(name) => (name.parse::<BackupId>().ok(), None),
+            WantedBackup::Newest { at, .. } => (None, *at),
+        };
+        let Some(id) = id else {
+            let mut candidates = self.listed().await?;
+            // An ID contains the time of the request, and no snapshot starts before it is requested.
+            if let Some(limit) = at.and_then(|at| at.checked_add(SKEW).ok()) {
+                candidates.retain(|listed| listed.id.time().is_none_or(|requested| requested <= limit));
+            }
+            return self.newest_among(candidates, |found| wanted.matches(&BackupRow::from(&found.manifest))).await;
         };
         match self.manifests().fetch(&id).await {
             Ok(found) => Ok(Some(found)),
@@ -169,16 +221,22 @@ impl ClusterArchives {
     /// Reads manifests. One that cannot be used is left out and remarked; so is one that went meanwhile, without a
     /// word.
     pub async fn read(&self, archives: Vec<ListedBackup>) -> Result<Vec<FoundArchive>, ArchiveError> {
-        let from = self.manifests();
+        let (from, total, mut progress) = (self.manifests(), archives.len(), TerminalProgress::default());
         let read = stream::iter(archives).map(async |listed| (from.fetch(&listed.id).await, listed)).buffered(READS);
         let mut read = std::pin::pin!(read);
         let mut found = Vec::new();
         while let Some((manifest, listed)) = read.next().await {
+            if total > READS && found.len() % READS == 0 {
+                progress.status(&format!("Reading the list of backups: {} of {total}", found.len()));
+            }
             match manifest {
                 Ok(manifest) => found.push(FoundArchive { listed, manifest }),
                 Err(ManifestError::Store(StoreError::NotFound { .. })) => {}
                 Err(ManifestError::Store(error)) if is_of_the_store(&error) => return Err(error.into()),
-                Err(error) => self.leave_out(format!("{} was skipped: {error}", listed.id)),
+                Err(error) => {
+                    progress = TerminalProgress::default();
+                    self.leave_out(format!("{} was skipped: {error}", listed.id));
+                }
             }
         }
         Ok(found)
@@ -207,7 +265,14 @@ impl ClusterArchives {
 
     /// The newest snapshot `is_meant`; reads no more manifests than that needs.
     async fn newest(&self, is_meant: impl Fn(&FoundManifest) -> bool) -> Result<Option<FoundManifest>, ArchiveError> {
-        let mut archives = self.listed().await?;
+        self.newest_among(self.listed().await?, is_meant).await
+    }
+
+    async fn newest_among(
+        &self,
+        mut archives: Vec<ListedBackup>,
+        is_meant: impl Fn(&FoundManifest) -> bool,
+    ) -> Result<Option<FoundManifest>, ArchiveError> {
         archives.sort_by_key(|listed| Reverse(written(listed)));
         let mut newest: Option<FoundManifest> = None;
         while let Some(next) = archives.first() {
@@ -226,7 +291,7 @@ impl ClusterArchives {
     }
 
     pub fn manifests(&self) -> ClusterManifests<'_> {
-        let Self { store, cluster, cancel, trusted, left_out: _ } = self;
+        let Self { store, cluster, cancel, trusted, .. } = self;
         ClusterManifests { store: store.as_ref(), cluster, known: &trusted.known, patience: PATIENCE, cancel }
     }
 

@@ -10,6 +10,10 @@ fn id(number: u32) -> String {
     format!("20261124-{:02}{:02}{:02}-{number:08x}", number / 3_600, number / 60 % 60, number % 60)
 }
 
+fn selected(name: &str) -> WantedBackup {
+    lifeboat_cli::selector::BackupSelector::named(name).wanted(Timestamp::now()).unwrap()
+}
+
 struct ClusterArchivesFixture {
     store: FaultyStore,
     shelf: ClusterArchives,
@@ -45,7 +49,7 @@ impl ClusterArchivesFixture {
     }
 
     async fn find(&self, wanted: &str) -> Option<String> {
-        let found = self.shelf.find(wanted).await.unwrap();
+        let found = self.shelf.find(&selected(wanted)).await.unwrap();
         found.map(|found| found.manifest.object.name)
     }
 }
@@ -73,7 +77,7 @@ async fn one_manifest_that_cannot_be_used_hides_no_other() {
         assert_eq!(bed.shelf.archives().await.unwrap()[1].defect(), trouble);
     }
     // Named by its id, what is the matter with it is the answer.
-    assert!(bed.shelf.find(&id(4)).await.unwrap_err().to_string().contains("newer version"));
+    assert!(bed.shelf.find(&selected(&id(4))).await.unwrap_err().to_string().contains("newer version"));
 }
 
 /// A rule of the bucket may move what is old where it is not read at once.
@@ -91,7 +95,7 @@ async fn what_went_cold_hides_nothing_that_is_warm() {
     assert!(left_out.len() == 1 && left_out[0].contains("in the archive tier"), "{left_out:?}");
     assert!(bed.find("latest").await.is_some());
     bed.store.plan_next(Operation::Get, cold());
-    assert!(bed.shelf.find(&id(1)).await.unwrap_err().to_string().contains("in the archive tier"));
+    assert!(bed.shelf.find(&selected(&id(1))).await.unwrap_err().to_string().contains("in the archive tier"));
 }
 
 /// The same command after a restore that failed must not bring back what one wanted to leave.
@@ -130,7 +134,10 @@ async fn a_store_that_falters_is_asked_again_and_one_that_is_away_is_no_empty_on
     for call in 0..1_000 {
         bed.store.plan(Operation::Get, 3 + call, Fault::Fail(away()));
     }
-    assert!(matches!(bed.shelf.find("latest").await, Err(ArchiveError::Store(StoreError::Unavailable { .. }))));
+    assert!(matches!(
+        bed.shelf.find(&selected("latest")).await,
+        Err(ArchiveError::Store(StoreError::Unavailable { .. }))
+    ));
 }
 
 #[tokio::test]
@@ -147,4 +154,19 @@ async fn the_latest_of_many_is_found_by_reading_few() {
     assert_eq!(bed.find("latest").await.as_deref(), Some("b50"));
     assert_eq!(bed.store.calls(Operation::Get) - before, 16);
     assert_eq!((bed.store.calls(Operation::Head), bed.store.calls(Operation::List)), (0, 2));
+}
+
+#[tokio::test]
+async fn a_time_selects_a_backup_without_reading_those_of_later_hours() {
+    let bed = ClusterArchivesFixture::new();
+    for hour in 1..=20 {
+        bed.archive(hour * 3_600, i64::from(hour) * 3_600).await;
+    }
+    let at = |time: &str| WantedBackup::Newest { at: Some(time.parse().unwrap()), schedule: None };
+    let found = bed.shelf.select(&at("2026-11-24T02:30:00Z")).await.unwrap();
+    assert_eq!((found.manifest.object.name.as_str(), bed.store.calls(Operation::Get)), ("b7200", 3));
+    let error = bed.shelf.select(&at("2026-11-24T00:30:00Z")).await.unwrap_err();
+    assert!(error.exit_code() == 4 && error.to_string().ends_with("2026-11-24T01:00:00Z"), "{error}");
+    let of_schedule = WantedBackup::Newest { at: None, schedule: Some("daily".to_owned()) };
+    assert!(bed.shelf.find(&of_schedule).await.unwrap().is_none());
 }

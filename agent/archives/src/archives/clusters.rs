@@ -2,12 +2,17 @@
 //!
 //! One delimited listing; a few more only where that shows a folder that is no cluster's by its name.
 
+use std::path::Path;
+
 use lifeboat_crds::{BackupId, layout};
+use lifeboat_master::host::guard_directory::{GuardDirectory, GuardRequester};
+use lifeboat_master::host::identity::read_host_id;
 use lifeboat_storage::{ListPage, ListRequest, ObjectStore, RetryPolicy, StoreError, retry};
 use tokio_util::sync::CancellationToken;
 
 use super::ArchiveError;
 use super::cluster_archives::PATIENCE;
+use crate::location::ownership::{OwnershipChecker, OwnershipError};
 
 /// Folders looked into that are no clusters by their names.
 const MOST_LOOKS: usize = 8;
@@ -29,14 +34,45 @@ pub async fn known_cluster(
     Ok(cluster.to_owned())
 }
 
-/// The cluster whose archives lie there, if they are of one alone.
-pub async fn only_cluster(store: &dyn ObjectStore, cancel: &CancellationToken) -> Result<String, ArchiveError> {
+/// The only cluster in the location, or else this node's, and whether there are several.
+pub async fn default_cluster(
+    store: &dyn ObjectStore,
+    state_dir: &Path,
+    cancel: &CancellationToken,
+) -> Result<(String, bool), ArchiveError> {
     let clusters = clusters(store, cancel).await?;
     match clusters.as_slice() {
-        [only] => Ok(only.clone()),
+        [only] => Ok((only.clone(), false)),
         [] => Err(ArchiveError::Empty(store.describe())),
-        several => Err(ArchiveError::SeveralClusters { place: store.describe(), clusters: several.join(", ") }),
+        several => match own_cluster(store, several, state_dir, cancel).await {
+            Some(own) => Ok((own, true)),
+            None => Err(ArchiveError::SeveralClusters { place: store.describe(), clusters: several.join(", ") }),
+        },
     }
+}
+
+/// The cluster that the agent recorded on this node, or else the only one whose owner.json lists this node.
+async fn own_cluster(
+    store: &dyn ObjectStore,
+    clusters: &[String],
+    state_dir: &Path,
+    cancel: &CancellationToken,
+) -> Option<String> {
+    // A guard that was installed manually has its UID from a location, so it proves nothing about this node.
+    let guard = GuardDirectory::below(state_dir).wanted().ok().flatten();
+    if let Some(guard) = guard.filter(|guard| guard.by == GuardRequester::Agent) {
+        return clusters.contains(&guard.cluster).then_some(guard.cluster);
+    }
+    let (host, mut owned) = (read_host_id(state_dir).ok()??, Vec::new());
+    for cluster in clusters {
+        match (OwnershipChecker { store, cluster, me: &host, patience: PATIENCE, cancel }).check().await {
+            Ok(()) => owned.push(cluster.clone()),
+            Err(OwnershipError::OwnedByAnother(_) | OwnershipError::Unclaimed { .. }) => {}
+            // This one might be the node's cluster.
+            Err(_) => return None,
+        }
+    }
+    owned.pop().filter(|_| owned.is_empty())
 }
 
 /// The clusters whose archives lie there; of more than a page of them, the first.
@@ -133,6 +169,7 @@ async fn list(store: &dyn ObjectStore, prefix: &str, cancel: &CancellationToken)
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
+    use lifeboat_master::host::guard_directory::GuardRequest;
     use lifeboat_storage::{FaultyStore, MemoryStore, ObjectKey, Operation, PutMode};
 
     use super::*;
@@ -147,8 +184,22 @@ mod tests {
             let key = ObjectKey::parse(file.replace("UID", UID).replace("OTHER", OTHER)).unwrap();
             store.put(&key, Bytes::new(), PutMode::Overwrite).await.unwrap();
         }
-        let found = only_cluster(&store, &CancellationToken::new()).await;
-        (found.unwrap_or_else(|error| error.to_string()), store.calls(Operation::List))
+        let found = default_cluster(&store, tempfile::tempdir().unwrap().path(), &CancellationToken::new()).await;
+        (found.map_or_else(|error| error.to_string(), |(cluster, _)| cluster), store.calls(Operation::List))
+    }
+
+    #[tokio::test]
+    async fn among_several_clusters_the_one_of_the_agent_is_chosen() {
+        let (store, state, clusters) = (MemoryStore::new(), tempfile::tempdir().unwrap(), [UID.into(), OTHER.into()]);
+        for (cluster, by, expected) in [
+            (OTHER, GuardRequester::Agent, Some(OTHER)),
+            (OTHER, GuardRequester::Hand, None),
+            ("third", GuardRequester::Agent, None),
+        ] {
+            GuardDirectory::below(state.path()).write_request(&GuardRequest { cluster: cluster.into(), by }).unwrap();
+            let own = own_cluster(&store, &clusters, state.path(), &CancellationToken::new()).await;
+            assert_eq!(own.as_deref(), expected);
+        }
     }
 
     #[tokio::test]

@@ -3,6 +3,9 @@
 use std::io::{self, Write};
 use std::path::Path;
 
+use jiff::Timestamp;
+use lifeboat_cli::output::{OutputFormat, print_report, screen_width};
+use lifeboat_cli::rows::{BackupRow, COMPLETE, backup_table, describe};
 use lifeboat_crds::backup::VerificationLevel;
 use lifeboat_crds::manifest::Manifest;
 use lifeboat_crds::signing::SignatureState;
@@ -14,18 +17,6 @@ use serde::Serialize;
 use super::cluster_archives::FoundArchive;
 use super::trust::{describe_signature, signature_label};
 use crate::manifest::FoundManifest;
-
-/// Output format.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
-pub enum ArchiveOutputFormat {
-    /// A human-readable table.
-    #[default]
-    Table,
-    /// JSON.
-    Json,
-    /// YAML.
-    Yaml,
-}
 
 /// A backup's `manifest.json`, and the state of its signature.
 #[derive(Serialize, schemars::JsonSchema)]
@@ -46,6 +37,8 @@ pub struct ShownArchive<'m> {
 pub struct ListedArchive<'m> {
     #[serde(flatten)]
     archive: ShownArchive<'m>,
+    /// Always `Complete`: a location lists only the backups that were stored completely.
+    status: &'static str,
     /// Whether the backup is pinned. A pinned backup cannot be deleted.
     is_pinned: bool,
     /// Why the backup cannot be restored; null if no problem is known.
@@ -55,7 +48,7 @@ pub struct ListedArchive<'m> {
 impl<'m> From<&'m FoundArchive> for ListedArchive<'m> {
     fn from(found: &'m FoundArchive) -> Self {
         let archive = ShownArchive::from(&found.manifest);
-        Self { archive, is_pinned: found.listed.is_pinned, trouble: found.defect() }
+        Self { archive, status: COMPLETE, is_pinned: found.listed.is_pinned, trouble: found.defect() }
     }
 }
 
@@ -91,100 +84,41 @@ impl<'m> From<&'m FoundManifest> for ShownArchive<'m> {
     }
 }
 
-/// Prints archives, in the order given.
-pub fn write_list(
-    out: &mut (dyn Write + Send),
-    format: ArchiveOutputFormat,
-    archives: &[FoundArchive],
-) -> io::Result<()> {
-    match format {
-        ArchiveOutputFormat::Json | ArchiveOutputFormat::Yaml => {
-            let shown: Vec<ListedArchive<'_>> = archives.iter().map(ListedArchive::from).collect();
-            write_value(out, format, &shown)
-        }
-        ArchiveOutputFormat::Table => {
-            let state = |found: &FoundArchive| {
-                let manifest = &found.manifest.manifest;
-                let has_alarms = manifest.snapshot.alarms.as_ref().is_some_and(|alarms| !alarms.is_empty());
-                let states = [
-                    (manifest.is_safety(), "safety backup of a restore"),
-                    (found.listed.is_pinned, "pinned"),
-                    (has_alarms, "with etcd alarms"),
-                ];
-                let states = states.into_iter().filter_map(|(is_so, words)| is_so.then_some(words));
-                found.defect().map_or_else(|| states.collect::<Vec<_>>().join(", "), str::to_owned)
-            };
-            let mut rows = vec![beside(COLUMNS.map(str::to_owned), "STATE")];
-            rows.extend(archives.iter().map(|found| beside(row(&found.manifest), &state(found))));
-            write_table(out, &rows)
-        }
+fn row_of(found: &FoundArchive) -> BackupRow {
+    let FoundManifest { manifest, signature } = &found.manifest;
+    let mut row = BackupRow::from(manifest);
+    row.is_pinned = found.listed.is_pinned;
+    row.trouble = found.find_defect().map(|defect| defect.description().to_owned());
+    if !matches!(signature, SignatureState::Valid(_)) {
+        row.notes.push(format!("signature: {}", signature_label(signature)));
     }
+    row
 }
 
-/// What every archive has in a table.
-const COLUMNS: [&str; 10] =
-    ["BACKUP", "SNAPSHOT TIME", "NAME", "NODE", "ETCD", "REVISION", "SIZE", "STORED", "VERIFIED", "SIGNATURE"];
-
-/// A row with one more column.
-fn beside(row: [String; 10], last: &str) -> [String; 11] {
-    let mut cells = row.into_iter().chain([last.to_owned()]);
-    std::array::from_fn(|_| cells.next().unwrap_or_default())
+pub fn write_list(out: &mut (dyn Write + Send), format: OutputFormat, archives: &[FoundArchive]) -> io::Result<()> {
+    let rows: Vec<BackupRow> = archives.iter().map(row_of).collect();
+    print_report(out, format, &backup_table(&rows), &archives.iter().map(ListedArchive::from).collect::<Vec<_>>())
 }
 
-fn row(FoundManifest { manifest, signature }: &FoundManifest) -> [String; 10] {
-    let Manifest { backup_id, object, snapshot, archive, verification, start_time, .. } = manifest;
-    [
-        backup_id.to_string(),
-        start_time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
-        object.name.clone(),
-        snapshot.node_name.to_string(),
-        snapshot.etcd_version.clone(),
-        snapshot.revision.map_or_else(|| "-".to_owned(), |revision| revision.to_string()),
-        human(snapshot.size_bytes),
-        human(archive.size_bytes),
-        verification.level.as_str().to_owned(),
-        signature_label(signature).to_owned(),
-    ]
-}
-
-fn human(bytes: i64) -> String {
-    Quantity::human(u64::try_from(bytes).unwrap_or(0)).to_string()
-}
-
-/// Columns as wide as they must be, three blanks between them, as kubectl does it.
-pub fn write_table<const N: usize>(out: &mut (dyn Write + Send), rows: &[[String; N]]) -> io::Result<()> {
-    let mut widths = [0; N];
-    for row in rows {
-        for (width, cell) in widths.iter_mut().zip(row) {
-            *width = (*width).max(cell.chars().count());
-        }
-    }
-    for row in rows {
-        let line: String = row.iter().zip(widths).map(|(cell, width)| format!("{cell:<width$}   ")).collect();
-        writeln!(out, "{}", line.trim_end())?;
-    }
-    Ok(())
-}
-
-/// Prints a manifest.
-pub fn write_manifest(
-    out: &mut (dyn Write + Send),
-    format: ArchiveOutputFormat,
-    found: &FoundManifest,
-) -> io::Result<()> {
-    match format {
-        ArchiveOutputFormat::Table => {
-            write_table(out, &[COLUMNS.map(str::to_owned), row(found)])?;
-            writeln!(out, "{}", describe_signature(&found.signature))
-        }
-        ArchiveOutputFormat::Json | ArchiveOutputFormat::Yaml => write_value(out, format, &ShownArchive::from(found)),
-    }
+pub fn write_description(out: &mut (dyn Write + Send), format: OutputFormat, found: &FoundArchive) -> io::Result<()> {
+    let FoundManifest { manifest, signature } = &found.manifest;
+    let members: Vec<&str> = manifest.cluster.members.iter().map(|member| member.name.as_str()).collect();
+    let files = manifest.control_plane.as_ref().map(|files| files.facts.files.to_string());
+    let mut fields = row_of(found).fields(Timestamp::now());
+    fields.extend([
+        ("Cluster", Some(manifest.cluster.uid.clone())),
+        ("Members", Some(members.join(", "))),
+        ("Control-plane files", files),
+        ("SHA-256", Some(manifest.snapshot.sha256.clone())),
+        ("Signature", Some(describe_signature(signature))),
+    ]);
+    print_report(out, format, &describe(&fields, screen_width()), &ListedArchive::from(found))
 }
 
 /// Prints what was proven, and where the snapshot is now.
 pub fn write_proof(
     out: &mut (dyn Write + Send),
-    format: ArchiveOutputFormat,
+    format: OutputFormat,
     FoundManifest { manifest, signature }: &FoundManifest,
     facts: &CheckedSnapshot,
     file: Option<&Path>,
@@ -204,37 +138,52 @@ pub fn write_proof(
         signature,
         file,
     };
-    match format {
-        ArchiveOutputFormat::Json | ArchiveOutputFormat::Yaml => write_value(out, format, &proof),
-        ArchiveOutputFormat::Table => {
-            let revision = database.map_or_else(|| "unknown".to_owned(), |database| database.revision.to_string());
-            let size = Quantity::human(facts.size);
-            writeln!(out, "{} is complete and intact: {size}, revision {revision}", manifest.backup_id)?;
-            writeln!(out, "{}", describe_signature(signature))?;
-            if let Some(file) = file {
-                let word = shell_path(file);
-                writeln!(
-                    out,
-                    "{} is an etcd snapshot that you can use with `etcdutl snapshot restore {word} …`",
-                    file.display()
-                )?;
-            }
-            Ok(())
-        }
+    let revision = database.map_or_else(|| "unknown".to_owned(), |database| database.revision.to_string());
+    let (id, size, signed) = (&manifest.backup_id, Quantity::human(facts.size), describe_signature(signature));
+    let mut text = format!("{id} is complete and intact: {size}, revision {revision}\n{signed}\n");
+    if let Some(file) = file {
+        text += &format!(
+            "The etcd snapshot was written to {}. To restore it, run: lifeboat restore plan --file {}\n",
+            file.display(),
+            shell_path(file)
+        );
     }
+    print_report(out, format, &text, &proof)
 }
 
-/// JSON or YAML.
-pub fn write_value(
-    out: &mut (dyn Write + Send),
-    format: ArchiveOutputFormat,
-    value: &impl Serialize,
-) -> io::Result<()> {
-    let text = match format {
-        ArchiveOutputFormat::Yaml => serde_norway::to_string(value).map_err(io::Error::other)?,
-        ArchiveOutputFormat::Json | ArchiveOutputFormat::Table => {
-            serde_json::to_string_pretty(value).map_err(io::Error::other)? + "\n"
+#[cfg(test)]
+mod tests {
+    use serde_json::Value;
+
+    use super::*;
+    use crate::archives::fetched_manifest;
+
+    fn listed(found: &FoundManifest) -> ListedArchive<'_> {
+        ListedArchive { archive: found.into(), status: COMPLETE, is_pinned: false, trouble: None }
+    }
+
+    fn has_fields_of(whole: &Value, part: &Value) -> bool {
+        match part {
+            Value::Object(fields) => fields.iter().all(|(name, value)| has_fields_of(&whole[name], value)),
+            _ => whole == part,
         }
-    };
-    out.write_all(text.as_bytes())
+    }
+
+    #[test]
+    fn the_json_contains_the_shared_row() {
+        let found = FoundManifest { manifest: fetched_manifest(), signature: SignatureState::Unsigned };
+        let row = serde_json::to_value(BackupRow::from(&found.manifest)).unwrap();
+        let whole = serde_json::to_value(listed(&found)).unwrap();
+        assert!(has_fields_of(&whole, &row), "{whole:#}\n{row:#}");
+    }
+
+    #[test]
+    fn the_yaml_has_the_same_data_as_that_of_the_releases() {
+        let mut manifest = fetched_manifest();
+        manifest.snapshot.sha256 = "12e345".to_owned();
+        let found = FoundManifest { manifest, signature: SignatureState::Unsigned };
+        let read = |yaml: &str| serde_norway::from_str::<serde_norway::Value>(yaml).unwrap();
+        let released = serde_norway::to_string(&[listed(&found)]).unwrap();
+        assert_eq!(read(&OutputFormat::Yaml.render("", &[listed(&found)]).unwrap()), read(&released));
+    }
 }

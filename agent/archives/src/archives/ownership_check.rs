@@ -1,16 +1,16 @@
 //! Whether this host may change archives: its id stands in the cluster's `owner.json`, or somebody says that it may all
 //! the same. Reads one small object and the host's own id; writes nothing.
 
-use std::io::{self, BufRead, IsTerminal, Write};
-use std::path::PathBuf;
+use std::io::IsTerminal;
 use std::time::Duration;
 
+use lifeboat_cli::confirm::{Confirmation, Consent, ask_user};
+use lifeboat_cli::progress::notice;
 use lifeboat_master::host::identity::read_host_id;
-use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
-use super::ArchiveError;
 use super::cluster_archives::ClusterArchives;
+use super::{ArchiveError, StateArguments};
 use crate::location::ownership::{OwnershipChecker, OwnershipError};
 
 /// For how long a store that does not say whose the archives are is asked again.
@@ -19,9 +19,8 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// Options of the check that this node owns the backups.
 #[derive(Debug, clap::Args)]
 pub struct OwnershipArguments {
-    /// Directory in which this node's agent stores its host ID.
-    #[arg(long, value_name = "DIR", env = "LIFEBOAT_STATE_DIR", default_value = "/var/lib/lifeboat")]
-    state_dir: PathBuf,
+    #[command(flatten)]
+    pub(super) state: StateArguments,
     /// Change backups even if the location's owner.json does not list this machine as a control-plane node of their
     /// cluster. Use this only if that cluster no longer exists, or if you administer it.
     #[arg(long)]
@@ -31,7 +30,7 @@ pub struct OwnershipArguments {
 impl OwnershipArguments {
     /// Refuses where this host is not one of the cluster's.
     pub async fn check(&self, shelf: &ClusterArchives) -> Result<(), ArchiveError> {
-        let Self { state_dir, although_not_owner } = self;
+        let Self { state: StateArguments { state_dir }, although_not_owner } = self;
         if *although_not_owner {
             return Ok(());
         }
@@ -63,88 +62,23 @@ impl OwnershipArguments {
     }
 }
 
-/// Whether a human at the terminal says yes to what was shown; where there is none, `--yes` must have been given.
-pub async fn confirm_change(
-    out: &mut (dyn Write + Send),
-    is_yes: bool,
+/// Asks before a deletion that was requested explicitly. `Ok(false)` is a dry run.
+pub async fn confirm_deletion(
+    confirmation: Confirmation,
     question: &str,
     cancel: &CancellationToken,
-) -> Result<(), ArchiveError> {
-    if is_yes {
-        return Ok(());
-    }
-    if !io::stdin().is_terminal() {
-        return Err(ArchiveError::Refused(
-            "there is no terminal to ask for confirmation: pass --yes to continue".to_owned(),
-        ));
-    }
-    ask(out, question, || io::stdin().lock(), cancel).await
-}
-
-async fn ask<R: BufRead>(
-    out: &mut (dyn Write + Send),
-    question: &str,
-    answers: impl FnOnce() -> R + Send + 'static,
-    cancel: &CancellationToken,
-) -> Result<(), ArchiveError> {
-    write!(out, "{question} [yes/no] ")?;
-    out.flush()?;
-    let (sender, answer) = oneshot::channel();
-    // A thread that nobody waits for: the runtime ends with its own threads only, and so with an answer that may never
-    // come.
-    std::thread::spawn(move || {
-        let mut line = String::new();
-        let _ = sender.send(answers().read_line(&mut line).map(|_| line));
-    });
-    let refused = || ArchiveError::Refused("nothing was changed".to_owned());
-    let line = tokio::select! {
-        biased;
-        () = cancel.cancelled() => {
-            writeln!(out)?;
-            return Err(refused());
-        }
-        line = answer => line.map_err(io::Error::other)??,
+) -> Result<bool, ArchiveError> {
+    let consent = match confirmation.decided() {
+        // Releases 0.1 and 0.2 also asked if only the input was a terminal, as with `| tee`.
+        Some(consent) if consent != Consent::NoTerminal || !std::io::stdin().is_terminal() => consent,
+        _ => cancel.run_until_cancelled(ask_user(question)).await.unwrap_or(Consent::Declined),
     };
-    if line.trim() == "yes" { Ok(()) } else { Err(refused()) }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// A terminal at which nobody types.
-    struct SilentTerminal;
-
-    impl io::Read for SilentTerminal {
-        fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
-            loop {
-                std::thread::park();
-            }
+    match consent {
+        Consent::Given => Ok(true),
+        Consent::DryRun => {
+            notice(consent.explanation());
+            Ok(false)
         }
-    }
-
-    #[test]
-    fn a_question_ends_with_the_command_although_nobody_answers() {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let cancel = CancellationToken::new();
-        let stop = cancel.clone();
-        let asked = runtime.block_on(async {
-            tokio::spawn(async move {
-                tokio::time::sleep(Duration::from_millis(20)).await;
-                stop.cancel();
-            });
-            ask(&mut io::sink(), "Delete?", || io::BufReader::new(SilentTerminal), &cancel).await
-        });
-        // It waits for the threads of its own.
-        drop(runtime);
-        assert!(matches!(asked, Err(ArchiveError::Refused(_))), "{asked:?}");
-    }
-
-    #[tokio::test]
-    async fn only_yes_is_yes() {
-        for (typed, is_yes) in [("yes\n", true), ("y\n", false), ("\n", false), ("", false)] {
-            let asked = ask(&mut io::sink(), "Delete?", move || typed.as_bytes(), &CancellationToken::new()).await;
-            assert_eq!(asked.is_ok(), is_yes, "{typed:?}");
-        }
+        Consent::Declined | Consent::NoTerminal => Err(ArchiveError::Refused(consent.explanation().to_owned())),
     }
 }

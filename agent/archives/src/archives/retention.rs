@@ -1,5 +1,5 @@
 //! `lifeboat backup retention`: what a policy would keep and let go in a location, by the operator's own decider.
-//! Deletes only with `--apply`.
+//! Deletes only after a confirmation.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,6 +8,10 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use lifeboat_cli::confirm::Confirmation;
+use lifeboat_cli::output::{OutputArguments, OutputFormat, print_report};
+use lifeboat_cli::progress::notice;
+use lifeboat_cli::rows::table;
 use lifeboat_crds::BackupId;
 use lifeboat_crds::backup::{ExpiryDecision, VerificationLevel};
 use lifeboat_crds::manifest::Manifest;
@@ -23,8 +27,7 @@ use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 
 use super::cluster_archives::{ClusterArchives, FoundArchive, print_remark};
-use super::output::{ArchiveOutputFormat, write_table, write_value};
-use super::ownership_check::{OwnershipArguments, confirm_change};
+use super::ownership_check::{OwnershipArguments, confirm_deletion};
 use super::{ArchiveError, ArchiveLocationArguments, until_closed};
 use crate::archive_tasks::{ArchiveDeletion, ArchiveTaskError, check_remaining_archive, delete_archive};
 use crate::catalog::listing::{CatalogListing, ListedBackup};
@@ -41,7 +44,7 @@ pub struct RetentionArguments {
     #[command(flatten)]
     policy: RetentionPolicyArguments,
     /// Consider only the backups of this schedule. By default, the policy is applied to each schedule separately.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", alias = "from-schedule")]
     schedule: Option<String>,
     /// Consider only backups that no schedule created. The policy is applied separately to manual backups (from
     /// commands, cron jobs or manually created EtcdBackups) and to the safety backups of restores. Without this flag,
@@ -51,18 +54,16 @@ pub struct RetentionArguments {
     /// Time zone in which days, weeks, months and years begin.
     #[arg(long, value_name = "ZONE", default_value = "Etc/UTC")]
     time_zone: String,
-    /// Delete the backups that the policy does not keep. By default, nothing is changed.
-    #[arg(long)]
+    /// In releases 0.1 and 0.2, this requested the deletion, and --yes only skipped the question.
+    #[arg(long, hide = true)]
     apply: bool,
-    /// Delete without asking for confirmation.
-    #[arg(long, requires = "apply")]
-    yes: bool,
+    #[command(flatten)]
+    confirmation: Confirmation,
     /// The ownership check.
     #[command(flatten)]
     right: OwnershipArguments,
-    /// Output format.
-    #[arg(short, long, value_enum, default_value_t)]
-    output: ArchiveOutputFormat,
+    #[command(flatten)]
+    output: OutputArguments,
 }
 
 /// The backups to keep, as in spec.retention of a schedule. No keep rule is set by default.
@@ -152,12 +153,15 @@ pub async fn run_retention(
     out: &mut (dyn Write + Send),
     cancel: &CancellationToken,
 ) -> Result<(), ArchiveError> {
-    let RetentionArguments { place, policy, schedule, by_hand, time_zone, apply, yes, right, output } = arguments;
+    let RetentionArguments { mut place, policy, schedule, by_hand, time_zone, apply, confirmation, right, output } =
+        arguments;
+    let (output, is_requested) = (output.output, (apply || confirmation.yes) && !confirmation.dry_run);
+    place.use_state_dir(&right.state.state_dir);
     let zone = TimeZone::get(&time_zone).map_err(|_| {
         ArchiveError::Refused(format!("{time_zone:?} is not a time zone: use an IANA name, such as Europe/Berlin"))
     })?;
     let shelf = ClusterArchives::open(&place, cancel).await?;
-    if apply {
+    if is_requested {
         right.check(&shelf).await?;
     }
     let archives = survey(&shelf).await?;
@@ -168,14 +172,24 @@ pub async fn run_retention(
     // The newest snapshot first, as `lifeboat backup list` does.
     rows.sort_by(|one, other| (&other.snapshot_of, &other.backup_id).cmp(&(&one.snapshot_of, &one.backup_id)));
     let written = write_rows(out, output, &rows);
-    if !apply {
-        return until_closed(written);
+    let mut going: Vec<JudgedArchive> = rows.into_iter().filter(|row| row.decision == ExpiryDecision::Expire).collect();
+    if !is_requested {
+        let is_text = output == OutputFormat::Text;
+        let can_ask = is_text && confirmation.decided().is_none();
+        // Anybody may preview a policy, but only an owner is asked whether to apply it.
+        if going.is_empty() || !can_ask || right.check(&shelf).await.is_err() {
+            if is_text && !going.is_empty() {
+                notice("Nothing was deleted. To apply this policy, add --yes.");
+            }
+            return until_closed(written);
+        }
     }
     written?;
-    let mut going: Vec<JudgedArchive> = rows.into_iter().filter(|row| row.decision == ExpiryDecision::Expire).collect();
     if !going.is_empty() {
         let question = format!("Permanently delete {} backups from {}?", going.len(), shelf.store.describe());
-        confirm_change(out, yes, &question, cancel).await?;
+        if !confirm_deletion(confirmation, &question, cancel).await? {
+            return Ok(());
+        }
         // The oldest first.
         going.reverse();
         carry_out(&shelf, going, out, output).await?;
@@ -208,7 +222,7 @@ async fn carry_out(
     shelf: &ClusterArchives,
     going: Vec<JudgedArchive>,
     out: &mut (dyn Write + Send),
-    output: ArchiveOutputFormat,
+    output: OutputFormat,
 ) -> Result<(), ArchiveError> {
     let mut stayed = Vec::new();
     let (all, mut tried) = (going.len(), 0);
@@ -219,7 +233,7 @@ async fn carry_out(
         }
         tried += 1;
         match delete_checked(shelf, &row).await {
-            Ok(()) if output == ArchiveOutputFormat::Table => writeln!(out, "{} was deleted", row.backup_id)?,
+            Ok(()) if output == OutputFormat::Text => writeln!(out, "{} was deleted", row.backup_id)?,
             Ok(()) => {}
             Err(error) => stayed.push(format!("{}: {error}", row.backup_id)),
         }
@@ -443,31 +457,22 @@ fn row(archive: RetainedArchive, verdict: RetentionDecision, remaining: &Arc<[Ba
     }
 }
 
-fn write_rows(
-    out: &mut (dyn Write + Send),
-    output: ArchiveOutputFormat,
-    rows: &[JudgedArchive],
-) -> std::io::Result<()> {
-    match output {
-        ArchiveOutputFormat::Json | ArchiveOutputFormat::Yaml => write_value(out, output, &rows),
-        ArchiveOutputFormat::Table => {
-            let mut table = vec![["BACKUP", "SCHEDULE", "SNAPSHOT TIME", "DECISION", "REASONS"].map(str::to_owned)];
-            table.extend(rows.iter().map(|row| {
-                let decision = match row.decision {
-                    ExpiryDecision::Keep => "Keep",
-                    ExpiryDecision::Expire => "Expire",
-                };
-                [
-                    row.backup_id.to_string(),
-                    row.series.clone().unwrap_or_else(|| "-".to_owned()),
-                    row.snapshot_of.clone(),
-                    decision.to_owned(),
-                    row.reasons.join(", "),
-                ]
-            }));
-            write_table(out, &table)
-        }
-    }
+fn write_rows(out: &mut (dyn Write + Send), output: OutputFormat, rows: &[JudgedArchive]) -> std::io::Result<()> {
+    let cells = rows.iter().map(|row| {
+        let decision = match row.decision {
+            ExpiryDecision::Keep => "Keep",
+            ExpiryDecision::Expire => "Expire",
+        };
+        [
+            Some(row.backup_id.to_string()),
+            row.series.clone(),
+            Some(row.snapshot_of.clone()),
+            Some(decision.to_owned()),
+            Some(row.reasons.join(", ")),
+        ]
+    });
+    let text = table("backups", ["BACKUP", "SCHEDULE", "SNAPSHOT TIME", "DECISION", "REASONS"], cells);
+    print_report(out, output, &text, &rows)
 }
 
 #[cfg(test)]

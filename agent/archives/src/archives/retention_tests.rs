@@ -163,13 +163,13 @@ async fn what_remains_is_seen_before_anything_goes() {
     let rows = going().await;
     assert_eq!(rows.len(), 1);
     put(2, "snapshot-1-aa.db.zst", Vec::new()).await;
-    let error = carry_out(&shelf, rows, &mut std::io::sink(), ArchiveOutputFormat::Table).await.unwrap_err();
+    let error = carry_out(&shelf, rows, &mut std::io::sink(), OutputFormat::Text).await.unwrap_err();
     assert!(
         error.to_string().contains("20261102-060000-00000001, which retention keeps instead, is missing"),
         "{error}"
     );
     put(2, "snapshot-1-aa.db.zst", b"x".to_vec()).await;
-    carry_out(&shelf, going().await, &mut std::io::sink(), ArchiveOutputFormat::Table).await.unwrap();
+    carry_out(&shelf, going().await, &mut std::io::sink(), OutputFormat::Text).await.unwrap();
     assert_eq!(shelf.listed().await.unwrap().len(), 1);
 }
 
@@ -180,7 +180,7 @@ async fn told_to_end_it_begins_no_further_deletion_and_says_how_many_are_left() 
     let archives = vec![archive(1, Some("a")), archive(2, Some("a")), archive(3, Some("a"))];
     let rows = judge(archives, &keep_last(1), &TimeZone::UTC, (None, false), "2026-11-24T12:00:00Z".parse().unwrap());
     let going = rows.into_iter().filter(|row| row.decision == ExpiryDecision::Expire).collect();
-    let error = carry_out(&shelf, going, &mut std::io::sink(), ArchiveOutputFormat::Table).await.unwrap_err();
+    let error = carry_out(&shelf, going, &mut std::io::sink(), OutputFormat::Text).await.unwrap_err();
     assert!(error.to_string().ends_with("interrupted: 2 of 2 deletions were not started"), "{error}");
 }
 

@@ -1,0 +1,143 @@
+//! The flags that select a location, and a cluster in it.
+
+use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
+
+use lifeboat_master::host::shell_words::{shell_path, shell_word};
+
+use super::ArchiveError;
+use super::file::{LocationFile, StoreKeyArguments};
+use super::saved_locations::{FoundLocation, find_location};
+use super::trust::TrustArguments;
+
+const STATE_DIR: &str = "/var/lib/lifeboat";
+const LOCATION: &str = "LIFEBOAT_LOCATION";
+const LOCATION_NAME: &str = "LIFEBOAT_LOCATION_NAME";
+const CLUSTER: &str = "LIFEBOAT_CLUSTER";
+
+/// `--state-dir`, for commands that do not need the other flags of a node.
+#[derive(Debug, clap::Args)]
+pub struct StateArguments {
+    /// Directory in which Lifeboat stores its state.
+    #[arg(long, value_name = "DIR", env = "LIFEBOAT_STATE_DIR", default_value = STATE_DIR)]
+    pub state_dir: PathBuf,
+}
+
+/// Selects a location.
+#[derive(Debug, Default, clap::Args)]
+pub struct LocationSelector {
+    /// Name of a location that is saved on this node, or a location file [default: the only saved location]
+    ///
+    /// A location file contains the YAML of an EtcdBackupLocation. Credentials are read from the file that
+    /// `credentialsFile` specifies next to the bucket (with the lines AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…,
+    /// or the variables of another store), from the location's Secret in the same file, or from the store's usual
+    /// environment variables. The CA is read from `caBundleFile`, or from the location's ConfigMap in the same file.
+    /// For a directory, set `spec.directory.path`.
+    #[arg(long, value_name = "NAME|FILE", env = LOCATION)]
+    pub location: Option<PathBuf>,
+    /// Name of the location, if the location file describes several.
+    #[arg(long, alias = "name", value_name = "NAME", env = LOCATION_NAME)]
+    pub location_name: Option<String>,
+}
+
+impl LocationSelector {
+    pub fn find(&self, state_dir: &Path) -> Result<FoundLocation, ArchiveError> {
+        find_location(self.location.as_deref().or(self.location_name.as_deref().map(Path::new)), state_dir)
+    }
+
+    pub fn read(&self, state_dir: &Path) -> Result<LocationFile, ArchiveError> {
+        let FoundLocation { file, saved_name } = self.find(state_dir)?;
+        Ok(LocationFile::read_named(&file, self.location_name.as_deref().filter(|_| saved_name.is_none()))?)
+    }
+
+    /// Whether `--location` is on the command line, and not only in the environment.
+    pub fn is_typed(&self) -> bool {
+        is_typed(self.location.as_deref(), LOCATION)
+    }
+}
+
+/// Whether a flag has a value that does not come from its environment variable.
+pub fn is_typed(value: Option<impl AsRef<OsStr>>, variable: &str) -> bool {
+    value.is_some_and(|value| std::env::var_os(variable).as_deref() != Some(value.as_ref()))
+}
+
+/// Where backups are stored.
+#[derive(Debug, clap::Args)]
+pub struct ArchiveLocationArguments {
+    #[command(flatten)]
+    selector: LocationSelector,
+    /// UID of the cluster's kube-system namespace, if the location contains backups of several clusters [default: this
+    /// node's cluster]
+    #[arg(long, value_name = "UID", env = CLUSTER)]
+    pub(super) cluster: Option<String>,
+    #[command(flatten)]
+    keys: StoreKeyArguments,
+    #[command(flatten)]
+    pub(super) trust: TrustArguments,
+    /// `--state-dir` belongs to other groups of flags, so commands pass it to [`Self::use_state_dir`].
+    #[arg(skip = PathBuf::from(STATE_DIR))]
+    pub(super) state_dir: PathBuf,
+}
+
+impl ArchiveLocationArguments {
+    /// Sets where the saved locations and this node's identity are found.
+    pub fn use_state_dir(&mut self, state_dir: &Path) {
+        state_dir.clone_into(&mut self.state_dir);
+    }
+
+    pub fn read_location_file(&self) -> Result<LocationFile, ArchiveError> {
+        self.selector.read(&self.state_dir)
+    }
+
+    /// Whether `--location` or its environment variable is set.
+    pub const fn is_given(&self) -> bool {
+        self.selector.location.is_some()
+    }
+
+    /// Whether this is a location that the agent saved, which the other nodes then have too.
+    pub fn is_saved(&self) -> bool {
+        self.selector.find(&self.state_dir).is_ok_and(|found| found.saved_name.is_some())
+    }
+
+    /// For a command with `--file`. The parser cannot check this: it would also refuse the environment variables.
+    pub fn refuse_with_file(&self) -> Result<(), ArchiveError> {
+        if self.selector.is_typed() {
+            return Err(ArchiveError::Usage("pass --file or --location, not both".to_owned()));
+        }
+        Ok(())
+    }
+
+    /// The flags that select this location, for a command that is printed to be copied.
+    pub fn command_line(&self) -> String {
+        let (location, name) = match self.selector.find(&self.state_dir) {
+            Ok(FoundLocation { saved_name: Some(name), .. }) => (shell_word(name), None),
+            Ok(FoundLocation { file, .. }) => (shell_path(&file), self.selector.location_name.as_ref()),
+            Err(_) => ("FILE".to_owned(), None),
+        };
+        let more = [("--location-name", name), ("--cluster", self.cluster.as_ref())].into_iter();
+        let more = more.filter_map(|(flag, value)| Some(format!(" {flag} {}", shell_word(value?))));
+        format!("--location {location}{}", more.collect::<String>())
+    }
+
+    /// Selects the saved location with this name, if there is one and no location was given.
+    pub fn default_to_saved(&mut self, name: &str) {
+        let saved = find_location(Some(Path::new(name)), &self.state_dir).is_ok_and(|found| found.saved_name.is_some());
+        if saved && !self.is_given() {
+            self.selector.location_name.get_or_insert_with(|| name.to_owned());
+        }
+    }
+
+    /// Selects this cluster's archives, unless `--cluster` was given.
+    pub fn default_to_cluster(&mut self, uid: &str) {
+        self.cluster.get_or_insert_with(|| uid.to_owned());
+    }
+
+    /// Whether `--trust-keys` was given.
+    pub const fn names_trusted_keys(&self) -> bool {
+        !self.trust.trust_keys.is_empty()
+    }
+
+    pub const fn keys(&self) -> &StoreKeyArguments {
+        &self.keys
+    }
+}
