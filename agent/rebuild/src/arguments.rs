@@ -3,25 +3,30 @@
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
+use clap::error::ErrorKind;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
-use lifeboat_archives::archives::{ArchiveLocationArguments, IdentityArguments};
-use lifeboat_crds::BackupId;
+use jiff::Timestamp;
+use lifeboat_archives::archives::{ArchiveError, ArchiveLocationArguments, IdentityArguments};
+use lifeboat_cli::confirm::Confirmation;
+use lifeboat_cli::selector::{BackupSelector, LATEST, WantedBackup};
 
 use crate::error::RebuildError;
 use crate::plan::{MasterRole, RebuildPlan};
 
 #[derive(Debug, Args)]
+#[command(mut_arg("backup", |backup| backup.help("Name or ID of the backup [default: latest]")))]
 pub struct RebuildArguments {
+    #[command(flatten)]
+    pub(crate) backup: BackupSelector,
     #[command(flatten)]
     pub(crate) location: OptionalLocation,
     #[command(flatten)]
     pub(crate) identity: IdentityArguments,
-    /// Backup to rebuild from: its ID, or the name of its EtcdBackup. [default: latest]
-    #[arg(long, conflicts_with = "file")]
-    pub(crate) backup: Option<String>,
-    /// Perform the rebuild that the plan describes.
-    #[arg(long)]
-    pub(crate) approve: bool,
+    #[command(flatten)]
+    confirmation: Confirmation,
+    /// The spelling of --yes in release 0.2.
+    #[arg(long, hide = true)]
+    approve: bool,
     /// Add this machine as a further control-plane node, by joining the already rebuilt node at this address.
     #[arg(long, value_name = "ADDRESS", value_parser = parse_address,
         conflicts_with_all = ["endpoint", "file", "old_masters_gone", "leave_location"])]
@@ -42,7 +47,7 @@ pub struct RebuildArguments {
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
     pub(crate) replace_address: Vec<IpAddr>,
     /// etcd snapshot file to rebuild from, instead of a backup in a location.
-    #[arg(long, requires = "pki")]
+    #[arg(long, value_name = "SNAPSHOT", requires = "pki", conflicts_with_all = BackupSelector::ARGUMENTS)]
     pub(crate) file: Option<PathBuf>,
     /// Copy of /etc/kubernetes/pki from an old control-plane node. It provides the keys that are not in the backup.
     #[arg(long, value_name = "DIR")]
@@ -63,7 +68,7 @@ pub struct RebuildArguments {
     pub(crate) ignore_preflight_errors: Vec<String>,
     /// Continue even if a server responds at the API endpoint or at the address of an old control-plane node. If that
     /// server is the old control plane, you will have two control planes.
-    #[arg(long)]
+    #[arg(long = "old-nodes-gone", alias = "old-masters-gone")]
     pub(crate) old_masters_gone: bool,
     /// Do not take over any location, so that the real cluster can still write backups. Use this for a drill, on a
     /// machine that can reach the store but nothing else in the real cluster.
@@ -84,11 +89,17 @@ pub struct OptionalLocation(pub Option<ArchiveLocationArguments>);
 
 impl FromArgMatches for OptionalLocation {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        matches
-            .contains_id("location")
-            .then(|| ArchiveLocationArguments::from_arg_matches(matches))
-            .transpose()
-            .map(Self)
+        let mut location = ArchiveLocationArguments::from_arg_matches(matches)?;
+        if let Some(state_dir) = matches.get_one::<PathBuf>("state_dir") {
+            location.use_state_dir(state_dir);
+        }
+        if matches.contains_id("file") {
+            let conflict = |error| clap::Error::raw(ErrorKind::ArgumentConflict, error);
+            return location.refuse_with_file().map(|()| Self(None)).map_err(conflict);
+        }
+        // A further node can join with --pki alone.
+        let joins_from_files = matches.contains_id("join") && matches.contains_id("pki");
+        Ok(Self((location.is_given() || !joins_from_files).then_some(location)))
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -99,9 +110,7 @@ impl FromArgMatches for OptionalLocation {
 
 impl Args for OptionalLocation {
     fn augment_args(command: Command) -> Command {
-        ArchiveLocationArguments::augment_args(command).mut_arg("location", |location| {
-            location.required(false).required_unless_present("pki").conflicts_with("file")
-        })
+        ArchiveLocationArguments::augment_args(command)
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -110,6 +119,15 @@ impl Args for OptionalLocation {
 }
 
 impl RebuildArguments {
+    pub(crate) fn wanted_backup(&self) -> Result<WantedBackup, RebuildError> {
+        let wanted = self.backup.filter.wanted(self.backup.name().or(Some(LATEST)), Timestamp::now());
+        wanted.map_err(|message| RebuildError::archive(ArchiveError::Usage(message)))
+    }
+
+    pub(crate) const fn confirmation(&self) -> Confirmation {
+        Confirmation { yes: self.confirmation.yes || self.approve, ..self.confirmation }
+    }
+
     /// The location that this node is meant to write backups to, and the directory with the node's identity.
     pub fn backup_target(&self) -> Option<(&ArchiveLocationArguments, &std::path::Path)> {
         Some((self.location.0.as_ref().filter(|_| !self.leave_location)?, &self.state_dir))
@@ -122,13 +140,15 @@ impl RebuildArguments {
             MasterRole::Joining { .. } => (false, false),
         };
         let planned = plan.backup.as_ref();
-        let is_other_backup = |wanted: &String| match wanted.parse::<BackupId>() {
-            Ok(id) => planned.is_none_or(|backup| backup.id != id),
-            Err(_) => wanted != "latest" && planned.is_none_or(|backup| backup.name != *wanted),
+        let is_other_backup = match self.wanted_backup()? {
+            WantedBackup::Named(name) => planned.is_none_or(|backup| backup.id.as_str() != name && backup.name != name),
+            WantedBackup::Newest { at, .. } => {
+                at.zip(planned).is_some_and(|(at, backup)| backup.time.as_second() > at.as_second())
+            }
         };
         let differences = [
             ("--join", self.join.is_some() == is_first),
-            ("--backup", self.backup.as_ref().is_some_and(is_other_backup)),
+            ("the backup", is_other_backup),
             ("--location", self.location.0.is_some() != planned.is_some()),
             ("--node-name", self.node_name.as_ref().is_some_and(|name| *name != plan.machine.name)),
             ("--address", self.address.is_some_and(|address| address != plan.machine.address)),

@@ -37,6 +37,7 @@ mod webhooks;
 use std::io::Write;
 
 use jiff::Timestamp;
+use lifeboat_cli::confirm::{Consent, ask_user};
 use tokio_util::sync::CancellationToken;
 
 pub use self::arguments::RebuildArguments;
@@ -46,13 +47,14 @@ use self::old_masters::refuse_living_masters;
 use self::plan::RebuildStep;
 use self::steps::RebuildRun;
 
-/// Shows the plan, and with `--approve` carries it out, or what is left of it. Returns the name of the node once
+/// Shows the plan, and after a confirmation carries it out, or what is left of it. Returns the name of the node once
 /// it is rebuilt.
 pub async fn run_rebuild(
     arguments: &RebuildArguments,
     out: &mut (dyn Write + Send),
     cancel: &CancellationToken,
 ) -> Result<Option<String>, RebuildError> {
+    arguments.wanted_backup()?;
     let directory = RebuildDirectory::lock(&arguments.state_dir)?;
     // A terminal that goes away must not end the rebuild.
     let mut show = |text: &str| drop(out.write_all(text.as_bytes()).and_then(|()| out.flush()));
@@ -87,12 +89,29 @@ async fn rebuild(
         show(&screen::plan_text(&journal, Timestamp::now()));
         arguments.check_same(&journal.plan)?;
         // Once etcd runs here, what answers at the endpoint may be this machine.
-        if !journal.done.contains(&RebuildStep::StartEtcd) && !arguments.old_masters_gone {
+        let must_be_silent = !journal.done.contains(&RebuildStep::StartEtcd) && !arguments.old_masters_gone;
+        if must_be_silent {
             refuse_living_masters(&journal.plan.must_be_silent).await?;
         }
-        if !arguments.approve {
-            show(&screen::approval_text(&journal.plan, &typed));
-            return Ok(None);
+        let consent = match arguments.confirmation().decided() {
+            Some(consent) => consent,
+            None if !journal.plan.details.blockers.is_empty() => Consent::DryRun,
+            None => {
+                let answer = cancel.run_until_cancelled(ask_user("Rebuild the control plane on this machine?")).await;
+                // The question may have been open for a long time.
+                if answer == Some(Consent::Given) && must_be_silent {
+                    refuse_living_masters(&journal.plan.must_be_silent).await?;
+                }
+                answer.unwrap_or(Consent::Declined)
+            }
+        };
+        match consent {
+            Consent::Given => {}
+            Consent::Declined => return Err(RebuildError::refused(consent.explanation())),
+            Consent::DryRun | Consent::NoTerminal => {
+                show(&screen::approval_text(&journal.plan, &typed));
+                return Ok(None);
+            }
         }
     }
     if begun.is_none() {

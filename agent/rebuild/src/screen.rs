@@ -4,10 +4,12 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use jiff::Timestamp;
+use lifeboat_archives::archives::typed_flags::{typed_flags, typed_program};
+use lifeboat_cli::selector::BackupSelector;
 use lifeboat_decisions::screen::{ScreenText, age};
 use lifeboat_master::host::kubelet::DEFAULT_MANIFEST_DIR;
-use lifeboat_master::host::shell_words::shell_word;
 
+use crate::arguments::RebuildArguments;
 use crate::changes::PlannedChange;
 use crate::endpoint::{is_local, repointing_command};
 use crate::journal::RebuildJournal;
@@ -17,9 +19,10 @@ use crate::plan::{Advice, MasterRole, RebuildPlan, SourceBackup};
 const WIDTH: usize = 100;
 /// Pods tolerate an unreachable node for 300 s by default.
 const WORKERS_DEADLINE: &str = "within five minutes after the new control plane starts, or their pods may be evicted";
-/// What the first master's command says of that machine alone.
-const OWN_FLAGS: [&str; 5] = ["--backup", "--node-name", "--address", "--endpoint", "--file"];
-const OWN_SWITCHES: [&str; 5] = ["--yes", "--approve", "--old-nodes-gone", "--old-masters-gone", "--leave-location"];
+/// IDs of the arguments that confirm a rebuild. A printed command has --yes in their place.
+const CONFIRMATION: [&str; 3] = ["yes", "dry_run", "approve"];
+/// IDs of the arguments that apply only to the first node.
+const OWN_ARGUMENTS: [&str; 6] = ["node_name", "address", "endpoint", "file", "old_masters_gone", "leave_location"];
 
 pub fn plan_text(RebuildJournal { plan, done }: &RebuildJournal, now: Timestamp) -> String {
     let mut screen = ScreenText::new(WIDTH);
@@ -135,7 +138,7 @@ fn findings_text(plan: &RebuildPlan) -> String {
 pub fn approval_text(plan: &RebuildPlan, typed: &[OsString]) -> String {
     let next =
         if plan.details.blockers.is_empty() { "To start the rebuild, run" } else { "Fix the blockers, then run" };
-    format!("Nothing was changed. {next}:\n\n  {} --yes\n", command_line(plan, typed, &["--backup"], &[]))
+    format!("Nothing was changed. {next}:\n\n  {} --yes\n", command_line(plan.backup.as_ref(), typed, &[]))
 }
 
 pub fn outcome_text(plan: &RebuildPlan, typed: &[OsString]) -> String {
@@ -144,7 +147,7 @@ pub fn outcome_text(plan: &RebuildPlan, typed: &[OsString]) -> String {
     if plan.first().is_none() {
         return done + "\n";
     }
-    let join = [vec![command_line(plan, typed, &OWN_FLAGS, &OWN_SWITCHES)], plan.details.join_flags.clone()]
+    let join = [vec![command_line(plan.backup.as_ref(), typed, &OWN_ARGUMENTS)], plan.details.join_flags.clone()]
         .concat()
         .join(" ");
     let proxy = match plan.details.uses_local_proxy {
@@ -190,33 +193,35 @@ pub fn outcome_text(plan: &RebuildPlan, typed: &[OsString]) -> String {
     )
 }
 
-fn command_line(plan: &RebuildPlan, typed: &[OsString], flags: &[&str], switches: &[&str]) -> String {
-    let backup = plan.backup.iter().flat_map(|backup| ["--backup".to_owned(), shell_word(backup.id.as_str())]);
-    words_without(typed, flags, switches).into_iter().chain(backup).collect::<Vec<_>>().join(" ")
-}
-
-fn words_without(typed: &[OsString], flags: &[&str], switches: &[&str]) -> Vec<String> {
-    let (mut typed, mut kept) = (typed.iter(), Vec::new());
-    while let Some(word) = typed.next() {
-        let text = word.to_string_lossy();
-        if flags.contains(&&*text) {
-            typed.next();
-        } else if !switches.contains(&&*text) && !text.split_once('=').is_some_and(|(flag, _)| flags.contains(&flag)) {
-            kept.push(shell_word(word));
-        }
-    }
-    kept
+fn command_line(backup: Option<&SourceBackup>, typed: &[OsString], except: &[&str]) -> String {
+    let except = [except, &CONFIRMATION, &BackupSelector::ARGUMENTS].concat();
+    let mut words = vec![typed_program(typed), "rebuild".to_owned()];
+    words.extend(backup.map(|backup| backup.id.to_string()));
+    words.extend(typed_flags::<RebuildArguments>(typed, &except));
+    words.join(" ")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn words(line: &str) -> Vec<OsString> {
+        line.split(' ').map(OsString::from).collect()
+    }
+
     #[test]
-    fn further_masters_get_the_line_without_what_is_this_machines() {
-        let typed =
-            ["lifeboat", "rebuild", "--address=192.0.2.1", "--approve", "--pki", "my keys", "--file", "etcd.db"];
-        let kept = words_without(&typed.map(OsString::from), &OWN_FLAGS, &OWN_SWITCHES);
-        assert_eq!(kept.join(" "), "lifeboat rebuild --pki 'my keys'");
+    fn further_nodes_get_the_command_without_the_flags_of_the_first() {
+        let typed = words("lifeboat rebuild --address=192.0.2.1 --approve -y --pki k$y --old-masters-gone --file e.db");
+        assert_eq!(command_line(None, &typed, &OWN_ARGUMENTS), "lifeboat rebuild --pki 'k$y'");
+    }
+
+    #[test]
+    fn the_command_that_starts_the_rebuild_names_the_planned_backup() {
+        let id = "20261124-020304-00000001";
+        let backup = SourceBackup { id: id.parse().unwrap(), name: "b".to_owned(), time: Timestamp::UNIX_EPOCH };
+        for selector in ["latest", "--backup b", "--from-backup=b", "--at 2h --schedule daily"] {
+            let typed = words(&format!("./lifeboat rebuild {selector} --dry-run --old-masters-gone"));
+            assert_eq!(command_line(Some(&backup), &typed, &[]), format!("./lifeboat rebuild {id} --old-nodes-gone"));
+        }
     }
 }

@@ -52,9 +52,9 @@ impl SourceArchive {
         cancel: &CancellationToken,
     ) -> Result<Self, RebuildError> {
         let identities = read_identities(arguments.identity.path()).map_err(RebuildError::archive)?;
-        let wanted = arguments.backup.as_deref().unwrap_or("latest");
+        let wanted = arguments.wanted_backup()?;
         let (archives, found) =
-            ClusterArchives::open_wanted(location, wanted, cancel).await.map_err(RebuildError::archive)?;
+            ClusterArchives::open_wanted(location, &wanted, cancel).await.map_err(RebuildError::archive)?;
         let whole = archives.manifests().fetch_with_files(&found.manifest.backup_id).await;
         let FoundManifest { manifest, signature } = whole.map_err(RebuildError::archive)?;
         let mut warnings = archives.left_out();
@@ -63,7 +63,9 @@ impl SourceArchive {
             SignatureState::Valid(_) => {}
             SignatureState::Invalid => return Err(RebuildError::archive(ArchiveError::Altered(manifest.backup_id))),
             SignatureState::Unknown(_) | SignatureState::Unsigned if location.names_trusted_keys() => {
-                return Err(RebuildError::Refused(format!("{signed}. To choose a different backup, use --backup")));
+                return Err(RebuildError::Refused(format!(
+                    "{signed}. To use a different backup, specify its name or ID"
+                )));
             }
             SignatureState::Unknown(_) | SignatureState::Unsigned => warnings.push(format!(
                 "{signed}. Anyone with write access to the location could have created this backup, and its static \
@@ -97,7 +99,7 @@ impl SourceArchive {
             })?;
         unseal_files(sealed, identities).map_err(|error| {
             RebuildError::Failed(format!(
-                "the control-plane files in the backup are damaged ({error}): choose a different backup with --backup"
+                "the control-plane files in the backup are damaged ({error}): specify the name or ID of a different backup"
             ))
         })
     }
