@@ -12,6 +12,7 @@ use std::path::PathBuf;
 use jiff::Timestamp;
 use lifeboat_archives::archives::ArchiveError;
 use lifeboat_archives::archives::file::{LocationFile, portable_files};
+use lifeboat_archives::archives::saved_locations::{cached_locations, find_location};
 use lifeboat_archives::location::StoreAccess;
 use lifeboat_archives::location::bucket::LocationBucket;
 use lifeboat_archives::partial_file::{PartialFile, PartialFileError};
@@ -21,7 +22,6 @@ use lifeboat_master::host::discovery::Platform;
 use lifeboat_master::host::keys::{HostKeysError, KeyDirectory};
 use lifeboat_master::node::{LocalMaster, NodeArguments, NodeError};
 use lifeboat_process::version::VERSION;
-use lifeboat_restore::cluster::locations::cached_locations;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
@@ -37,8 +37,11 @@ pub struct KitArguments {
     /// node are always included. Can be repeated.
     #[arg(long = "location", value_name = "FILE")]
     locations: Vec<PathBuf>,
+    /// UID of the cluster's kube-system namespace, if it cannot be read from etcd.
+    #[arg(long, value_name = "UID", env = "LIFEBOAT_CLUSTER")]
+    cluster: Option<String>,
     /// Output format.
-    #[arg(short, long, value_enum, default_value_t)]
+    #[arg(short, long, value_enum, default_value_t, value_name = "FORMAT")]
     output: OutputFormat,
     /// This master.
     #[command(flatten)]
@@ -139,8 +142,8 @@ pub struct KitLocation {
 
 /// Makes the kit.
 pub async fn run_kit(arguments: KitArguments, out: &mut (dyn Write + Send)) -> Result<(), KitError> {
-    let KitArguments { file, locations, output, node } = arguments;
-    let kit = gather(&locations, node).await?;
+    let KitArguments { file, locations, cluster, output, node } = arguments;
+    let kit = gather(&locations, cluster, node).await?;
     let Some(path) = file else { return Ok(print_report(out, output, &words::kit_text(&kit, None), &kit)?) };
     let partial = PartialFile::make(&path)?;
     print_report(&mut partial.share()?, output, &words::kit_text(&kit, Some(&path)), &kit)?;
@@ -157,11 +160,17 @@ pub async fn run_kit(arguments: KitArguments, out: &mut (dyn Write + Send)) -> R
     Ok(())
 }
 
-async fn gather(named: &[PathBuf], node: NodeArguments) -> Result<DisasterKit, KitError> {
+async fn gather(
+    named: &[PathBuf],
+    given_cluster: Option<String>,
+    node: NodeArguments,
+) -> Result<DisasterKit, KitError> {
     let mut remarks = Vec::new();
     let mut locations = Vec::new();
     for path in named {
-        for file in LocationFile::read_all(path).map_err(ArchiveError::from)? {
+        for file in
+            LocationFile::read_all(&find_location(Some(path), &node.state_dir)?.file).map_err(ArchiveError::from)?
+        {
             locations.push(location_of(&file)?);
         }
     }
@@ -196,14 +205,16 @@ async fn gather(named: &[PathBuf], node: NodeArguments) -> Result<DisasterKit, K
                 name: member.name.clone(),
                 peer_urls: member.peer_urls.clone(),
             };
-            let cluster = fetch_cluster_uid(&client).await.map_err(|error| remarks.push(error.to_string())).ok();
+            let read = fetch_cluster_uid(&client, &node).await;
+            // etcd has precedence: LIFEBOAT_CLUSTER may be set to read the backups of another cluster.
+            let cluster =
+                read.or_else(|error| given_cluster.ok_or(error)).map_err(|error| remarks.push(error.to_string())).ok();
             (cluster, Some(status.version), status.members.iter().map(member).collect())
         }
         Err(error) => {
-            remarks.push(format!(
-                "etcd does not answer on this node, so the members and the cluster UID are unknown: {error}"
-            ));
-            (None, node.discovery().version_hint.clone(), Vec::new())
+            let unknown = if given_cluster.is_some() { "the members" } else { "the members and the cluster UID" };
+            remarks.push(format!("etcd does not answer on this node, so {unknown} are unknown: {error}"));
+            (given_cluster, node.discovery().version_hint.clone(), Vec::new())
         }
     };
     // The first by name is where a restore from a file begins.

@@ -1,13 +1,18 @@
 //! `lifeboat`: reads the command line, starts what was asked for, and says how it ended.
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
+mod backup_commands;
 mod cli;
 mod cluster_checks;
 mod daemon;
+mod doctor;
 mod etcd_commands;
 mod etcd_pod;
+mod file_restore;
 mod install;
 mod kit;
+mod location_commands;
+mod member_commands;
 mod open_attached;
 mod open_command;
 mod open_encryption;
@@ -21,26 +26,32 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use clap::{CommandFactory, Parser};
-use lifeboat_archives::archives::{ArchiveCommand, run_archive_command};
+use lifeboat_cli::grammar::noun_first;
+use lifeboat_cli::output::{print_report, printable_lines};
 use lifeboat_master::host::child::{announce_program, exec_program};
 use lifeboat_master::host::enter::exec_host_program;
 use lifeboat_master::host::keys::{HostKeysError, KeyDirectory};
 use lifeboat_open::directory::remove_afterwards;
 use lifeboat_process::logging::{LogArguments, start_logging};
 use lifeboat_process::signals::stop_on_signal;
+use lifeboat_process::version::VERSION;
 use tokio_util::sync::CancellationToken;
 
-use crate::cli::{BackupCommand, EtcdPodCommand, LifeboatCli, LifeboatCommand};
+use crate::backup_commands::run_backup_command;
+use crate::cli::plugin_commands::redirect_to_plugin;
+use crate::cli::{EtcdPodCommand, LifeboatCli, LifeboatCommand};
 use crate::daemon::config::{AgentArguments, AgentConfig};
-use crate::etcd_commands::{EtcdCommand, printable, run_node_command, run_pod_action};
+use crate::doctor::{run_doctor, run_status};
+use crate::etcd_commands::{CommandError, run_node_command, run_pod_action};
 use crate::etcd_pod::settings::{SupervisorArguments, read_settings};
 use crate::etcd_pod::supervise::supervise;
 use crate::kit::run_kit;
-use crate::open_command::run_open;
+use crate::location_commands::run_location_command;
+use crate::member_commands::run_member_command;
 use crate::rebuild_checks::rebuild_and_check;
 use crate::recover_objects::run_recover_objects;
 use crate::restart_kubelet::restart_kubelet;
-use crate::restore_commands::{RestoreCommand, run_restore_command};
+use crate::restore_commands::run_restore_command;
 
 /// Reading, verifying, compressing and uploading go on at once; every further thread costs memory.
 const WORKER_THREADS: usize = 2;
@@ -52,16 +63,35 @@ fn main() -> ExitCode {
     lifeboat_glibc::heap::keep_small();
     lifeboat_glibc::name_service::use_built_in_sources();
     announce_program();
-    match LifeboatCli::parse().command {
+    let (root, typed) = (LifeboatCli::command(), Vec::from_iter(std::env::args_os()));
+    if let Some(message) = redirect_to_plugin(&root, &typed) {
+        let _ = writeln!(std::io::stderr(), "lifeboat: {}", printable_lines(&message));
+        return ExitCode::from(2);
+    }
+    let typed = noun_first(&root, typed);
+    // The agent runs for months, and must not keep the definitions of all commands in memory.
+    drop(root);
+    match LifeboatCli::parse_from(typed).command {
         LifeboatCommand::Agent(arguments) => run_agent(*arguments),
-        LifeboatCommand::Backup(command) => match *command {
-            BackupCommand::Create(arguments) => run_on_node(EtcdCommand::Backup(Box::new((*arguments).into()))),
-            BackupCommand::Open(arguments) => run_to_end(async |cancel| {
-                let ran = run_open(*arguments, &mut std::io::stdout(), &cancel).await;
-                ran.map_err(|error| (error.exit_code(), error.to_string()))
-            }),
-            BackupCommand::Archives(command) => run_on_archives(*command),
-        },
+        LifeboatCommand::Doctor(arguments) => {
+            check_health(async || run_doctor(*arguments, &mut std::io::stdout()).await)
+        }
+        LifeboatCommand::Status(arguments) => {
+            check_health(async || run_status(*arguments, &mut std::io::stdout()).await)
+        }
+        LifeboatCommand::Backup(command) => {
+            run_command(async |cancel| run_backup_command(*command, &mut std::io::stdout(), &cancel).await)
+        }
+        LifeboatCommand::Member(command) => {
+            run_command(async |cancel| run_member_command(*command, &mut std::io::stdout(), &cancel).await)
+        }
+        LifeboatCommand::Location(command) => {
+            run_command(async |cancel| run_location_command(*command, &mut std::io::stdout(), &cancel).await)
+        }
+        LifeboatCommand::Version(arguments) => run_command(async |_| {
+            let (text, value) = (format!("lifeboat {VERSION}\n"), serde_json::json!({"client": VERSION}));
+            Ok(print_report(&mut std::io::stdout(), arguments.output, &text, &value)?)
+        }),
         LifeboatCommand::Keygen { state_dir } => make_host_key(&state_dir),
         LifeboatCommand::Install(arguments) => match install::install(&arguments, &mut std::io::stdout()) {
             Ok(()) => ExitCode::SUCCESS,
@@ -70,8 +100,13 @@ fn main() -> ExitCode {
                 ExitCode::from(error.exit_code())
             }
         },
-        LifeboatCommand::Etcd(command) => run_on_node(*command),
-        LifeboatCommand::Restore(command) => run_restore(*command),
+        LifeboatCommand::Etcd(command) => {
+            run_command(async |cancel| run_node_command(*command, &mut std::io::stdout(), &cancel).await)
+        }
+        LifeboatCommand::Restore(command) => run_to_end(async |cancel| {
+            let ran = run_restore_command(*command, &mut std::io::stdout(), &cancel).await;
+            ran.map_err(|error| (error.exit_code(), error.to_string()))
+        }),
         LifeboatCommand::Rebuild(arguments) => run_to_end(async |cancel| {
             let ran = rebuild_and_check(&arguments, &mut std::io::stdout(), &cancel).await;
             ran.map_err(|error| (error.exit_code(), error.to_string()))
@@ -126,24 +161,17 @@ fn main() -> ExitCode {
     }
 }
 
-fn run_on_archives(command: ArchiveCommand) -> ExitCode {
-    run_to_end(async |cancel| {
-        let ran = run_archive_command(command, &mut std::io::stdout(), &cancel).await;
-        ran.map_err(|error| (error.exit_code(), error.to_string()))
-    })
+fn run_command(command: impl AsyncFnOnce(CancellationToken) -> Result<(), CommandError>) -> ExitCode {
+    run_to_end(async |cancel| command(cancel).await.map_err(|error| (error.exit_code(), error.to_string())))
 }
 
-fn run_on_node(command: EtcdCommand) -> ExitCode {
-    run_to_end(async |cancel| {
-        let ran = run_node_command(command, &mut std::io::stdout(), &cancel).await;
-        ran.map_err(|error| (error.exit_code(), error.to_string()))
-    })
-}
-
-fn run_restore(command: RestoreCommand) -> ExitCode {
-    run_to_end(async |cancel| {
-        let ran = run_restore_command(command, &mut std::io::stdout(), &cancel).await;
-        ran.map_err(|error| (error.exit_code(), error.to_string()))
+/// Exits with 1 unless `check` finds the node healthy.
+fn check_health(check: impl AsyncFnOnce() -> Result<bool, CommandError>) -> ExitCode {
+    run_to_end(async |cancel| match cancel.run_until_cancelled(Box::pin(check())).await {
+        Some(Ok(true)) => Ok(()),
+        Some(Ok(false)) => Err((1, String::new())),
+        Some(Err(error)) => Err((error.exit_code(), error.to_string())),
+        None => Err((1, "interrupted".to_owned())),
     })
 }
 
@@ -157,10 +185,12 @@ fn run_to_end(command: impl AsyncFnOnce(CancellationToken) -> Result<(), (u8, St
     });
     match ran {
         Ok(()) => ExitCode::SUCCESS,
+        // The command has already explained its result.
+        Err((code, words)) if words.is_empty() => ExitCode::from(code),
         Err((code, words)) => {
             let is_denied = words.contains("ermission denied") && !rustix::process::geteuid().is_root();
             let hint = if is_denied { "; run it as root" } else { "" };
-            let _ = writeln!(std::io::stderr(), "lifeboat: {}{hint}", printable(&words));
+            let _ = writeln!(std::io::stderr(), "lifeboat: {}{hint}", printable_lines(&words));
             ExitCode::from(code)
         }
     }

@@ -4,13 +4,14 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
+use clap::Args;
 use jiff::Timestamp;
 use lifeboat_archives::archive::read::ArchiveReadError;
 use lifeboat_archives::archives::{
     ArchiveError, ArchiveSelector, FetchError, FetchTarget, FetchedArchive, IdentityArguments, fetch_archive,
 };
 use lifeboat_archives::partial_file::{PartialFile, PartialFileError};
+use lifeboat_cli::selector::BackupSelector;
 use lifeboat_crds::manifest::Manifest;
 use lifeboat_master::data_volume::at_rest_samples::EncryptionSamples;
 use lifeboat_master::data_volume::stored_database::StoredDatabase;
@@ -29,11 +30,11 @@ use lifeboat_restore::file::order::minor_of;
 use lifeboat_restore::file::proof::{ProvenSnapshot, prove_kept_file, proven_snapshot};
 use tokio_util::sync::CancellationToken;
 
+use crate::cli::parse_timeout;
 use crate::etcd_commands::{CommandError, check_kind, printable};
 use crate::open_attached::AgentAttachment;
 use crate::open_encryption::{EncryptionConfig, choose_encryption};
 
-const FILE: &str = "file";
 /// Where its directory is made, in the state directory.
 pub const DIRECTORY: &str = "opened";
 /// Besides the snapshot and etcd's copy of it: etcd's log, and what the API server writes.
@@ -42,16 +43,16 @@ const MORE_ROOM: u64 = 256 << 20;
 /// Flags of `backup open`.
 #[derive(Debug, Args)]
 pub struct OpenArguments {
-    /// Which backup.
     #[command(flatten)]
-    source: OpenedSource,
-    /// What opens it.
+    which: ArchiveSelector,
+    /// Open a snapshot file or a copy of etcd's member/snap/db, instead of a backup in a location.
+    #[arg(long, value_name = "SNAPSHOT", conflicts_with_all = BackupSelector::ARGUMENTS)]
+    file: Option<PathBuf>,
     #[command(flatten)]
     unlock: IdentityArguments,
-    /// Close the backup after this many seconds.
-    #[arg(long, value_name = "SECONDS", default_value_t = 3600,
-        value_parser = clap::value_parser!(u64).range(60..=86_400))]
-    close_after: u64,
+    /// Close the backup after this time.
+    #[arg(long = "for", alias = "close-after", value_name = "DURATION", default_value = "1h", value_parser = parse_timeout)]
+    close_after: u32,
     /// Port on 127.0.0.1 on which to serve the backup. [default: a free port]
     #[arg(long)]
     port: Option<u16>,
@@ -78,42 +79,6 @@ pub struct OpenArguments {
     attached: bool,
 }
 
-/// Where the backup is.
-#[derive(Debug)]
-enum OpenedSource {
-    /// In a location.
-    Archive(Box<ArchiveSelector>),
-    /// Beside any.
-    File(PathBuf),
-}
-
-impl FromArgMatches for OpenedSource {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        match matches.get_one::<PathBuf>(FILE) {
-            Some(file) => Ok(Self::File(file.clone())),
-            None => Ok(Self::Archive(Box::new(ArchiveSelector::from_arg_matches(matches)?))),
-        }
-    }
-
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        *self = Self::from_arg_matches(matches)?;
-        Ok(())
-    }
-}
-
-impl Args for OpenedSource {
-    fn augment_args(command: Command) -> Command {
-        // What an archive needs is not missed where there is a file.
-        let file = Arg::new(FILE).long(FILE).value_name("FILE").value_parser(clap::value_parser!(PathBuf));
-        let help = "Open a snapshot file or a copy of etcd's member/snap/db, instead of a backup in a location";
-        ArchiveSelector::augment_args(command).arg(file.help(help).conflicts_with_all(["backup", "location"]))
-    }
-
-    fn augment_args_for_update(command: Command) -> Command {
-        Self::augment_args(command)
-    }
-}
-
 /// A snapshot in the directory of an opened backup.
 struct PlacedSnapshot {
     /// What the backup is called.
@@ -129,6 +94,11 @@ pub async fn run_open(
     out: &mut (dyn Write + Send),
     cancel: &CancellationToken,
 ) -> Result<(), CommandError> {
+    arguments.which.place.use_state_dir(&arguments.state_dir);
+    match arguments.file {
+        Some(_) => arguments.which.place.refuse_with_file()?,
+        None => drop(arguments.which.wanted()?),
+    }
     if arguments.attached {
         let agent = AgentAttachment::take(cancel)?;
         arguments.unlock = agent.unlock().unwrap_or(arguments.unlock);
@@ -141,7 +111,7 @@ pub async fn run_open(
         return if is_ended { Err(CommandError::Failed(words.to_owned())) } else { Ok(()) };
     }
     let (name, opened) = open(&arguments, cancel).await?;
-    out.write_all(printable(&opened_words(&name, &opened.kubeconfig, arguments.close_after)).as_bytes())?;
+    out.write_all(printable(&opened_words(&name, &opened.kubeconfig, arguments.close_after.into())).as_bytes())?;
     out.flush()?;
     let words = match opened.serve(cancel).await.map_err(failed)? {
         CloseReason::Asked => "The backup is closed, and its temporary copy was removed.\n",
@@ -181,7 +151,7 @@ async fn open(arguments: &OpenArguments, cancel: &CancellationToken) -> Result<(
         programs: OpenPrograms { etcd, restore_tool, kube_apiserver },
         settings: ReadingSettings { etcd_prefix, master, encryption },
         port: arguments.port.unwrap_or(0),
-        lifetime: Duration::from_secs(arguments.close_after),
+        lifetime: Duration::from_secs(arguments.close_after.into()),
     };
     Ok((name, OpenedBackup::open(request, cancel).await.map_err(failed)?))
 }
@@ -223,8 +193,8 @@ async fn survey_snapshot(
     let found = reading.await.map_err(|error| CommandError::Failed(error.to_string()))?;
     found.map_err(|error| CommandError::Failed(error.to_string()))?.ok_or_else(|| {
         CommandError::Refused(
-            "the backup contains no Kubernetes objects: run `lifeboat etcd inspect` on its snapshot file to see what \
-             it contains"
+            "the backup contains no Kubernetes objects: to see what its snapshot contains, run `lifeboat backup \
+             describe --file SNAPSHOT`"
                 .to_owned(),
         )
     })
@@ -301,16 +271,15 @@ async fn place_snapshot(
     cancel: &CancellationToken,
 ) -> Result<PlacedSnapshot, CommandError> {
     let snapshot = directory.join(SNAPSHOT);
-    let which = match &arguments.source {
-        OpenedSource::Archive(which) => which,
-        OpenedSource::File(file) => return copy_file(file, snapshot, cancel).await,
-    };
+    if let Some(file) = &arguments.file {
+        return copy_file(file, snapshot, cancel).await;
+    }
     let target = |manifest: &Manifest| {
         check_host(directory, u64::try_from(manifest.snapshot.size_bytes).unwrap_or(0))
             .map_err(ArchiveError::Refused)?;
         Ok(FetchTarget::new(&snapshot, manifest)?.temporary())
     };
-    let fetched = fetch_archive(which, &arguments.unlock, target, cancel).await.map_err(explain_fetch)?;
+    let fetched = fetch_archive(&arguments.which, &arguments.unlock, target, cancel).await.map_err(explain_fetch)?;
     let files = fetched.fetch_control_plane_files().await?;
     let FetchedArchive { found, facts, file, .. } = fetched;
     Ok(PlacedSnapshot { name: found.manifest.backup_id.to_string(), proven: proven_snapshot(&file, facts)?, files })

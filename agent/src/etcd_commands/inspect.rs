@@ -39,10 +39,10 @@ const STOPPED: &str = "interrupted before the whole file was read";
 #[derive(Debug, clap::Args)]
 pub struct InspectArguments {
     /// The file: a snapshot, a copy of etcd's member/snap/db, or any file that is supposed to be a backup.
-    file: PathBuf,
+    pub file: PathBuf,
     /// Output format.
-    #[arg(short, long, value_enum, default_value_t)]
-    output: OutputFormat,
+    #[arg(short, long, value_enum, default_value_t, value_name = "FORMAT")]
+    pub output: OutputFormat,
 }
 
 /// The result of inspecting a file.

@@ -9,13 +9,15 @@ use std::time::Duration;
 use jiff::Timestamp;
 use lifeboat_archives::archive::progress::TaskProgress;
 use lifeboat_archives::archives::file::{LocationFile, StoreKeyArguments};
-use lifeboat_archives::archives::{ArchiveError, print_remark};
+use lifeboat_archives::archives::{ArchiveError, ClusterArchives, LocationSelector, print_remark};
 use lifeboat_archives::backup::{BackupAttempt, BackupError, BackupLocationOpener, BackupRunner, OpenedLocation};
 use lifeboat_archives::keyring::Keyring;
 use lifeboat_archives::location::ownership::{OwnershipChecker, OwnershipError};
+use lifeboat_cli::selector::WantedBackup;
 use lifeboat_crds::backup::{ArchiveFacts, EtcdBackupSpec};
 use lifeboat_crds::manifest::ManifestObject;
 use lifeboat_crds::reference::ObjectName;
+use lifeboat_crds::signing::KnownKeys;
 use lifeboat_crds::{BackupId, NodeName};
 use lifeboat_etcd::client::MemberClient;
 use lifeboat_master::data_volume::identity::uid_of_namespace;
@@ -40,47 +42,40 @@ const NAMESPACE: &str = "lifeboat";
 /// Where to, and for whom.
 #[derive(Debug, clap::Args)]
 pub struct BackupLocationArguments {
-    /// The location to store the backup in, as a YAML file with an EtcdBackupLocation.
-    ///
-    /// Credentials are read from the file that `credentialsFile` specifies next to the bucket (with the lines
-    /// AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…, or the credentials of another kind of store), from the
-    /// location's Secret in the same YAML file, or from the environment variables that the store's own tools use. The
-    /// CA certificate is read from `caBundleFile`, or from the location's ConfigMap in the same YAML file. For a
-    /// directory, set `spec.directory.path`.
-    #[arg(long, value_name = "FILE", env = LOCATION)]
-    pub location: Option<PathBuf>,
-    /// Name of the location, if the file contains several.
-    #[arg(long, value_name = "NAME", env = "LIFEBOAT_LOCATION_NAME")]
-    name: Option<String>,
+    /// Set by `backup create NAME`.
+    #[arg(skip)]
+    pub backup_name: Option<String>,
+    #[command(flatten)]
+    selector: LocationSelector,
     /// UID of the cluster's kube-system namespace, if it cannot be read from etcd.
     #[arg(long, value_name = "UID", env = "LIFEBOAT_CLUSTER")]
     cluster: Option<String>,
     /// Add this node to the location's owners (owner.json). Use it for another control-plane node of the same cluster,
     /// if no agent adds it. Never use it in a second cluster that was restored from a backup of this cluster.
-    #[arg(long, requires = "location")]
+    #[arg(long, conflicts_with_all = ["file", "keep_last", "without_leader"])]
     join_owners: bool,
     /// Include this node's control-plane keys and configuration in the backup, for `lifeboat rebuild`. Requires a
     /// location with encryption.
-    #[arg(long, requires = "location")]
+    #[arg(long, conflicts_with_all = ["file", "keep_last", "without_leader"])]
     control_plane_files: bool,
     #[command(flatten)]
     keys: StoreKeyArguments,
 }
 
-const LOCATION: &str = "LIFEBOAT_LOCATION";
-
 impl BackupLocationArguments {
     /// Whether a location was asked for in this very command, and not in the environment for others too.
     pub fn is_typed(&self) -> bool {
-        self.location
-            .as_ref()
-            .is_some_and(|location| std::env::var_os(LOCATION).as_deref() != Some(location.as_os_str()))
+        self.selector.is_typed()
+    }
+
+    pub fn read_location_file(&self, state_dir: &Path) -> Result<LocationFile, ArchiveError> {
+        self.selector.read(state_dir)
     }
 
     pub const fn of(file: PathBuf, cluster: String) -> Self {
         Self {
-            location: Some(file),
-            name: None,
+            backup_name: None,
+            selector: LocationSelector { location: Some(file), location_name: None },
             cluster: Some(cluster),
             join_owners: false,
             control_plane_files: false,
@@ -92,13 +87,12 @@ impl BackupLocationArguments {
 /// Takes a backup into a location. `describe` says what is special about it.
 pub async fn upload_backup(
     node: &LocalMaster,
-    file: &Path,
     arguments: &BackupLocationArguments,
     describe: impl FnOnce(&BackupId, &mut ManifestObject),
     progress: &Arc<TaskProgress>,
     cancel: &CancellationToken,
 ) -> Result<BackupReport, CommandError> {
-    let described = LocationFile::read_named(file, arguments.name.as_deref()).map_err(ArchiveError::from)?;
+    let described = arguments.read_location_file(&node.state_dir)?;
     let store = described.open(&arguments.keys).await?;
     if let Some(words) = described.whitespace_warning() {
         refuse_new(store.as_ref(), words).await?;
@@ -107,8 +101,15 @@ pub async fn upload_backup(
     let client = node.client().await?;
     let cluster_uid = match &arguments.cluster {
         Some(uid) => uid.clone(),
-        None => fetch_uid_below(&client, node.discovery().etcd_prefix.as_deref().unwrap_or(REGISTRY)).await?,
+        None => fetch_cluster_uid(&client, node).await?,
     };
+    if let Some(name) = &arguments.backup_name {
+        refuse_used_name(
+            &ClusterArchives::within(Arc::clone(&store), &cluster_uid, KnownKeys::default(), cancel),
+            name,
+        )
+        .await?;
+    }
     let failed = |error: String| CommandError::Failed(error);
     let host_id = read_or_mint_host_id(&node.state_dir).map_err(|error| failed(error.to_string()))?;
     let name =
@@ -143,7 +144,7 @@ pub async fn upload_backup(
     let location_ref = ObjectName { name: location.metadata.name.clone().unwrap_or_default() };
     let mut object = ManifestObject {
         namespace: NAMESPACE.to_owned(),
-        name: format!("by-hand-{backup_id}"),
+        name: arguments.backup_name.clone().unwrap_or_else(|| format!("by-hand-{backup_id}")),
         schedule: None,
         schedule_uid: None,
         // Nobody tries again but whoever asked.
@@ -172,7 +173,7 @@ pub async fn upload_backup(
         error => Box::new(error).into(),
     })?;
     if let Some(shortfall) = facts.control_plane.as_ref().and_then(|files| files.shortfall.as_ref()) {
-        print_remark(&super::printable(&shortfall.message));
+        print_remark(&super::output::printable(&shortfall.message));
     }
     let ArchiveFacts { archive, size_bytes, stored_size_bytes, sha256, revision, content_hash, keys, .. } = &facts;
     Ok(BackupReport {
@@ -191,6 +192,17 @@ pub async fn upload_backup(
         members: None,
         alarms: facts.alarms.clone(),
     })
+}
+
+/// With two backups of one name, a node would select the newer one, and the plugin the one that it imported first.
+async fn refuse_used_name(archives: &ClusterArchives, name: &str) -> Result<(), CommandError> {
+    match archives.find(&WantedBackup::Named(name.to_owned())).await? {
+        None => Ok(()),
+        Some(found) => Err(CommandError::Refused(format!(
+            "a backup named {name} already exists, with the ID {}. Choose another name, or omit the name",
+            found.manifest.backup_id
+        ))),
+    }
 }
 
 /// Refuses a place where nothing lies yet and whose name is odd; what lies there goes on.
@@ -217,11 +229,8 @@ fn share_spool(path: &Path) -> Result<File, CommandError> {
 }
 
 /// The identity of the cluster: the UID of its namespace kube-system, as etcd holds it.
-pub async fn fetch_cluster_uid(client: &MemberClient) -> Result<String, CommandError> {
-    fetch_uid_below(client, REGISTRY).await
-}
-
-async fn fetch_uid_below(client: &MemberClient, prefix: &str) -> Result<String, CommandError> {
+pub async fn fetch_cluster_uid(client: &MemberClient, node: &LocalMaster) -> Result<String, CommandError> {
+    let prefix = node.discovery().etcd_prefix.as_deref().unwrap_or(REGISTRY);
     let key = format!("/{}/namespaces/kube-system", prefix.trim_matches('/'));
     let answer = client.bounded(client.inner().get(key.as_str(), None)).await?;
     let found = answer.kvs().first();

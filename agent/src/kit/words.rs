@@ -58,8 +58,8 @@ pub fn kit_text(kit: &DisasterKit, path: Option<&Path>) -> String {
          1. On one control-plane node, show the plan. This changes nothing:\n\n  \
          export PATH=$PATH:/opt/lifeboat/bin\n  \
          lifeboat restore plan latest {flags}\n\n\
-         2. Review the plan. To start the restore, run `lifeboat restore approve` with the same arguments and \
-         --code CODE, where CODE is the approval code of the plan.\n\
+         2. Review the plan. To start the restore, run the `lifeboat restore approve` command that is printed \
+         below the plan.\n\
          3. That command prints a `lifeboat restore join` command. Run it on every other control-plane node.\n\n\
          IF ALL CONTROL-PLANE NODES ARE LOST\n"
     );
@@ -95,7 +95,7 @@ fn rebuild_text(kit: &DisasterKit, flags: &str, is_encrypted: bool) -> String {
          2. On that machine, show the plan. The output tells you which version of kubeadm is required. If the \
          cluster's endpoint must change, add --endpoint HOST:PORT here and in step 3:\n\n  \
          ./lifeboat rebuild {flags}{pki}\n\n\
-         3. Start the rebuild:\n\n  \
+         3. To start the rebuild, answer yes to its question, or run:\n\n  \
          ./lifeboat rebuild {flags}{pki} --yes\n\n\
          4. Run the commands that it prints for the worker nodes and for additional control-plane nodes.\n",
         repository = env!("CARGO_PKG_REPOSITORY"),

@@ -2,45 +2,71 @@
 
 use std::io::Write;
 
-use lifeboat_crds::order::RestoreId;
+use lifeboat_master::data_volume::layout::FileRestoreId;
 use lifeboat_master::node::NodeArguments;
 use lifeboat_restore::host_restores::HostRestoreError;
-use lifeboat_restore::host_restores::administrator::{self, RELEASE};
-use lifeboat_restore::host_restores::local_status::only_open;
+use lifeboat_restore::host_restores::administrator::{CANCEL, RELEASE, write_administrator_request};
+use lifeboat_restore::host_restores::local_status::{LocalRestoreStatus, only_open};
 use lifeboat_restore::host_restores::restore_host::discover_restore_host;
+use tokio_util::sync::CancellationToken;
+
+use super::RestoreCommandError;
+use super::restore_selector::RestoreSelector;
+use super::source::file_request;
+use crate::file_restore::{self, FileRestoreAction};
 
 /// Flags of `restore cancel` and `restore release`.
 #[derive(Debug, clap::Args)]
 pub struct RestoreRequestArguments {
-    /// ID of the restore, if more than one is in progress on this node.
-    #[arg(long, value_name = "ID")]
-    restore: Option<RestoreId>,
+    #[command(flatten)]
+    which: RestoreSelector,
     #[command(flatten)]
     site: NodeArguments,
 }
 
-pub async fn run(
+impl RestoreRequestArguments {
+    async fn find_running(self) -> Result<LocalRestoreStatus, HostRestoreError> {
+        only_open(&discover_restore_host(self.site).await?, self.which.id()?.as_ref())
+    }
+}
+
+pub async fn run_cancel(
     arguments: RestoreRequestArguments,
-    name: &str,
+    out: &mut (dyn Write + Send),
+    cancel: &CancellationToken,
+) -> Result<(), RestoreCommandError> {
+    let may_be_from_file = arguments.which.name().is_none_or(|name| FileRestoreId::parse(name).is_some());
+    if may_be_from_file && file_restore::is_in_progress(&arguments.site) {
+        return Ok(file_restore::run(file_request(FileRestoreAction::Cancel, None, arguments.site), out, cancel).await?);
+    }
+    Ok(request_cancellation(&arguments.find_running().await?, out)?)
+}
+
+fn request_cancellation(restore: &LocalRestoreStatus, out: &mut (dyn Write + Send)) -> Result<(), HostRestoreError> {
+    write_administrator_request(restore.directory.root(), CANCEL)?;
+    Ok(writeln!(
+        out,
+        "cancellation requested. All nodes roll back to the old data, unless they have already committed the restore. \
+         To see the result, run `lifeboat restore watch {}`",
+        restore.restore_id
+    )?)
+}
+
+pub async fn run_release(
+    arguments: RestoreRequestArguments,
     out: &mut (dyn Write + Send),
 ) -> Result<(), HostRestoreError> {
-    let RestoreRequestArguments { restore, site } = arguments;
-    let site = discover_restore_host(site).await?;
-    let standing = only_open(&site, restore.as_ref())?;
-    if name == RELEASE && !standing.holds_before_release {
+    let restore = arguments.find_running().await?;
+    if !restore.holds_before_release {
         return Err(HostRestoreError::Refused(
             "this restore was started without holdBeforeRelease (--hold), so it does not need to be released"
                 .to_owned(),
         ));
     }
-    administrator::write_administrator_request(standing.directory.root(), name)?;
-    let words = if name == RELEASE {
+    write_administrator_request(restore.directory.root(), RELEASE)?;
+    Ok(writeln!(
+        out,
         "this node starts its control plane as soon as the restore is committed. Run this command on every other \
          control-plane node too"
-    } else {
-        "cancellation requested. All nodes roll back to the old data, unless they have already committed the restore. \
-         See `lifeboat restore list` for the result"
-    };
-    writeln!(out, "{words}")?;
-    Ok(())
+    )?)
 }

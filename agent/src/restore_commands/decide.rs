@@ -6,7 +6,6 @@ use std::path::PathBuf;
 
 use lifeboat_crds::NodeName;
 use lifeboat_crds::journal::JournalRecord;
-use lifeboat_crds::order::RestoreId;
 use lifeboat_executor::SealedOrder;
 use lifeboat_master::data_volume::journal::JournalFile;
 use lifeboat_master::host::shell_words::shell_word;
@@ -19,6 +18,8 @@ use lifeboat_restore::host_restores::launch::is_running;
 use lifeboat_restore::host_restores::local_status::{LocalRestoreStatus, only_open};
 use lifeboat_restore::host_restores::manual_decision::ManualDecision;
 use lifeboat_restore::host_restores::restore_host::{RestoreHost, discover_restore_host};
+
+use super::restore_selector::RestoreSelector;
 
 /// Flags of `restore decide`.
 #[derive(Debug, clap::Args)]
@@ -35,9 +36,8 @@ pub struct DecideArguments {
     /// A copy of decision.json, from the bucket or from another node. With this flag, no journals are needed.
     #[arg(long, value_name = "FILE")]
     decision: Option<PathBuf>,
-    /// ID of the restore, if more than one is in progress on this node.
-    #[arg(long, value_name = "ID")]
-    restore: Option<RestoreId>,
+    #[command(flatten)]
+    which: RestoreSelector,
     #[command(flatten)]
     site: NodeArguments,
 }
@@ -50,9 +50,9 @@ fn parse_journal(text: &str) -> Result<(NodeName, PathBuf), String> {
 }
 
 pub async fn run(arguments: DecideArguments, out: &mut (dyn Write + Send)) -> Result<(), HostRestoreError> {
-    let DecideArguments { surrender, journals, decision, restore, site } = arguments;
+    let DecideArguments { surrender, journals, decision, which, site } = arguments;
     let site = discover_restore_host(site).await?;
-    let standing = only_open(&site, restore.as_ref())?;
+    let standing = only_open(&site, which.id()?.as_ref())?;
     let sealed = standing.directory.read(&site.name)?;
     if surrender {
         return hand_over(&site, &standing, out).await;
@@ -127,7 +127,7 @@ async fn hand_over(
         if !wait_until(EXECUTOR_ANSWERS_WITHIN, is_surrendered).await? {
             return Err(HostRestoreError::GoesOn(
                 "the executor has not given up its right to decide yet: it does so only once the restore is IN DOUBT; \
-                 see `lifeboat restore list`"
+                 see `lifeboat restore describe`"
                     .to_owned(),
             ));
         }

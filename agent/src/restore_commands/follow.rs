@@ -5,16 +5,52 @@ use std::time::Duration;
 
 use lifeboat_crds::mark::Outcome;
 use lifeboat_crds::order::RestoreId;
+use lifeboat_master::node::NodeArguments;
 use lifeboat_master::waits::LOOK_OFTEN;
+use lifeboat_restore::file::outcome::FileRestorePhase;
 use lifeboat_restore::host_restores::HostRestoreError;
 use lifeboat_restore::host_restores::launch::{is_running, log_of};
 use lifeboat_restore::host_restores::local_status::read_local_status;
 use lifeboat_restore::host_restores::progress::ExecutorProgress;
-use lifeboat_restore::host_restores::restore_host::RestoreHost;
+use lifeboat_restore::host_restores::restore_host::{RestoreHost, discover_restore_host};
 use tokio_util::sync::CancellationToken;
+
+use super::list::{FILE_RESTORE_IN_PROGRESS, NodeRestore, choose_restore};
+use super::restore_selector::{RestoreSelector, no_such_restore};
+use crate::file_restore;
 
 /// An executor that was just asked for may need so long to take its lock.
 const STARTS: Duration = Duration::from_secs(10);
+
+#[derive(Debug, clap::Args)]
+pub struct WatchArguments {
+    #[command(flatten)]
+    which: RestoreSelector,
+    #[command(flatten)]
+    node: NodeArguments,
+}
+
+pub async fn run_watch(
+    arguments: WatchArguments,
+    out: &mut (dyn Write + Send),
+    cancel: &CancellationToken,
+) -> Result<(), HostRestoreError> {
+    let WatchArguments { which, node } = arguments;
+    // The result of an older restore from a location must not be mistaken for the result of this one.
+    if which.name().is_none() && file_restore::is_in_progress(&node) {
+        return Err(HostRestoreError::Refused(FILE_RESTORE_IN_PROGRESS.to_owned()));
+    }
+    let host = discover_restore_host(node).await?;
+    let Some(restore) = choose_restore(&host, which.name())? else { return Err(no_such_restore(which.name())) };
+    match restore {
+        NodeRestore::FromLocation(restore) => follow_restore(&host, &restore.restore_id, out, cancel).await,
+        NodeRestore::FromFile(result) => match result.state {
+            FileRestorePhase::Restored => Ok(writeln!(out, "{}: restored from a file", host.name)?),
+            FileRestorePhase::Failed | FileRestorePhase::Aborted => Err(HostRestoreError::Failed(result.message)),
+            FileRestorePhase::Staging | FileRestorePhase::Swapping => Err(HostRestoreError::GoesOn(result.message)),
+        },
+    }
+}
 
 /// Fails where the old data was put back, nobody waits any more, or the executor is gone before the end.
 pub async fn follow_restore(
@@ -40,7 +76,7 @@ pub async fn follow_restore(
                 writeln!(out, "{}: restored", site.name)?;
                 writeln!(
                     out,
-                    "The old data is kept on this node. To remove it, run `lifeboat restore cleanup --restore {id}`. \
+                    "The old data is kept on this node. To remove it, run `lifeboat restore cleanup {id}`. \
                      Do this before the next `kubeadm upgrade`, which copies etcd's whole data directory to the root \
                      disk"
                 )?;
@@ -65,8 +101,8 @@ pub async fn follow_restore(
         tokio::select! {
             () = cancel.cancelled() => {
                 return Err(HostRestoreError::GoesOn(
-                    "the restore continues in the background; see `lifeboat restore list`, or cancel it with `lifeboat \
-                     restore cancel`".to_owned(),
+                    "the restore continues in the background; follow it with `lifeboat restore watch`, or cancel it \
+                     with `lifeboat restore cancel`".to_owned(),
                 ));
             }
             () = tokio::time::sleep(LOOK_OFTEN) => {}

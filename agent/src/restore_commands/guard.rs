@@ -61,7 +61,10 @@ pub async fn run(
     cancel: &CancellationToken,
 ) -> Result<(), HostRestoreError> {
     match command {
-        GuardCommand::Install { place, node } => install(&place, &node, out, cancel).await,
+        GuardCommand::Install { mut place, node } => {
+            place.use_state_dir(&node.state_dir);
+            install(&place, &node, out, cancel).await
+        }
         GuardCommand::Uninstall { node } => uninstall(&node, out).await,
         GuardCommand::Overrule { node } => overrule(*node, out).await,
         GuardCommand::Launch { node } => install_guard(&node).await.map(drop),

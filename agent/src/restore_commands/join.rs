@@ -1,6 +1,7 @@
 //! `restore join`: seals the order that another master wrote, and starts the executor of this one.
 
 use std::io::{IsTerminal, Read, Write};
+use std::path::PathBuf;
 
 use lifeboat_archives::archives::file::LocationFile;
 use lifeboat_archives::archives::{ArchiveLocationArguments, ClusterArchives, IdentityArguments};
@@ -15,8 +16,11 @@ use lifeboat_restore::host_restores::restore_host::{RestoreHost, discover_restor
 use lifeboat_restore::host_restores::under_way::refuse_while_something_waits;
 use tokio_util::sync::CancellationToken;
 
+use super::RestoreCommandError;
 use super::follow::follow_restore;
 use super::outcome::print_outcome;
+use super::source::{file_request, refuse_file_options, refuse_location_flags};
+use crate::file_restore::{self, FileRestoreAction, FileRestoreOptions, FileRestoreRequest};
 
 /// A join code has about a hundred characters.
 const LARGEST_CODE: u64 = 1 << 10;
@@ -28,6 +32,9 @@ pub struct RestoreJoinArguments {
     /// tried first, and then you are asked for the code.
     #[arg(long, env = "LIFEBOAT_JOIN_CODE", hide_env_values = true)]
     code: Option<String>,
+    /// This node's copy of the snapshot file, if the restore was started with --file.
+    #[arg(long, value_name = "SNAPSHOT", conflicts_with_all = ["without_data", "detach"])]
+    file: Option<PathBuf>,
     #[command(flatten)]
     place: ArchiveLocationArguments,
     #[command(flatten)]
@@ -40,16 +47,35 @@ pub struct RestoreJoinArguments {
     #[arg(long)]
     detach: bool,
     #[command(flatten)]
+    file_options: FileRestoreOptions,
+    #[command(flatten)]
     site: NodeArguments,
 }
 
-/// Joins, or starts the executor of a restore again that has not ended here.
 pub async fn run(
     arguments: RestoreJoinArguments,
     out: &mut (dyn Write + Send),
     cancel: &CancellationToken,
+) -> Result<(), RestoreCommandError> {
+    if arguments.file.is_none() {
+        refuse_file_options(&arguments.file_options)?;
+        return Ok(join_in_location(arguments, out, cancel).await?);
+    }
+    let RestoreJoinArguments { code, file, file_options, place, unlock, site, .. } = arguments;
+    refuse_location_flags(&place, &unlock)?;
+    let request =
+        FileRestoreRequest { code, options: file_options, ..file_request(FileRestoreAction::Join, file, site) };
+    Ok(file_restore::run(request, out, cancel).await?)
+}
+
+/// Joins, or starts the executor of a restore again that has not ended here.
+async fn join_in_location(
+    arguments: RestoreJoinArguments,
+    out: &mut (dyn Write + Send),
+    cancel: &CancellationToken,
 ) -> Result<(), HostRestoreError> {
-    let RestoreJoinArguments { code, place, unlock, without_data, detach, site } = arguments;
+    let RestoreJoinArguments { code, mut place, unlock, without_data, detach, site, .. } = arguments;
+    place.use_state_dir(&site.state_dir);
     let site = RestoreHost { without_data, ..discover_restore_host(site).await? };
     let location = place.read_location_file()?;
     // Before this master takes part.

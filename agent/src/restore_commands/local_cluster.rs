@@ -15,7 +15,7 @@ use crate::etcd_commands::fetch_cluster_uid;
 pub(super) async fn cluster_uids(site: &RestoreHost, serves: bool) -> Vec<String> {
     if serves
         && let Ok(client) = site.node.client().await
-        && let Ok(uid) = fetch_cluster_uid(&client).await
+        && let Ok(uid) = fetch_cluster_uid(&client, &site.node).await
     {
         return vec![uid];
     }

@@ -10,14 +10,14 @@ use lifeboat_recovery::settings::reapply_settings;
 use lifeboat_restore::contents::replaced_settings::read_replaced_settings;
 use lifeboat_restore::host_restores::HostRestoreError;
 
+use super::restore_selector::RestoreSelector;
 use crate::daemon::member::restore_history_of;
 
 /// Flags of `restore reapply`.
 #[derive(Debug, clap::Args)]
 pub struct ReapplyArguments {
-    /// ID of the restore, as `lifeboat restore cleanup` lists it. [default: the last restore]
-    #[arg(long, value_name = "ID")]
-    restore: Option<String>,
+    #[command(flatten)]
+    which: RestoreSelector,
     /// Show what would be changed, and change nothing.
     #[arg(long)]
     dry_run: bool,
@@ -29,9 +29,9 @@ pub struct ReapplyArguments {
 }
 
 pub async fn run(arguments: ReapplyArguments, out: &mut (dyn Write + Send)) -> Result<(), HostRestoreError> {
-    let ReapplyArguments { restore, dry_run, kubeconfig, node } = arguments;
+    let ReapplyArguments { which, dry_run, kubeconfig, node } = arguments;
     let node = LocalMaster::discover(node).await?;
-    let restore = restore.or_else(|| last_restore(&node));
+    let restore = which.name().map(str::to_owned).or_else(|| last_restore(&node));
     let restore = restore.ok_or_else(|| HostRestoreError::Refused("this node has never been restored".to_owned()))?;
     let read = tokio::task::spawn_blocking(move || read_replaced_settings(&node, &restore)).await;
     let settings = read.map_err(|error| HostRestoreError::Failed(error.to_string()))??;

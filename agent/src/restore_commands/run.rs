@@ -192,13 +192,12 @@ struct SafetyUpload {
 #[async_trait]
 impl SafetyBackupTaker for SafetyUpload {
     async fn take(&self, stop: &CancellationToken) -> Result<SafetyRecord, HostControlError> {
-        let file = self.location.location.clone().unwrap_or_default();
         let progress = Arc::new(TaskProgress::default());
         let name = |id: &BackupId, object: &mut ManifestObject| object.name = safety_name(id);
-        let taken = upload_backup(&self.node, &file, &self.location, name, &progress, stop).await;
+        let taken = upload_backup(&self.node, &self.location, name, &progress, stop).await;
         let taken =
             taken.map_err(|error| HostControlError { words: error.to_string(), is_permanent: is_refusal(&error) })?;
-        let location = LocationFile::read(&file).ok().map(|file| file.name());
+        let location = self.location.read_location_file(&self.node.state_dir).ok().map(|file| file.name());
         let backup_id = taken.backup_id.unwrap_or_default();
         Ok(SafetyRecord { backup_id, location, sha256: Some(taken.sha256), encrypted: taken.is_encrypted })
     }

@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 use std::io::Write;
 
+use lifeboat_cli::output::{OutputArguments, print_report};
 use lifeboat_master::host::guard_directory::GuardDirectory;
 use lifeboat_master::node::NodeArguments;
 use lifeboat_restore::file::outcome::FileRestoreResult;
@@ -13,16 +14,13 @@ use lifeboat_restore::host_restores::progress::ExecutorProgress;
 use lifeboat_restore::host_restores::restore_host::discover_restore_host;
 use lifeboat_restore::host_restores::safety_record::SafetyRecord;
 
-use crate::etcd_commands::{OutputFormat, print_report};
-
-/// Flags of `restore status`.
+/// Flags of `restore list` and `restore status`.
 #[derive(Debug, clap::Args)]
 pub struct RestoreStatusArguments {
-    /// Output format.
-    #[arg(short, long, value_enum, default_value_t)]
-    output: OutputFormat,
     #[command(flatten)]
-    site: NodeArguments,
+    pub output: OutputArguments,
+    #[command(flatten)]
+    pub site: NodeArguments,
 }
 
 pub async fn run(arguments: RestoreStatusArguments, out: &mut (dyn Write + Send)) -> Result<(), HostRestoreError> {
@@ -40,18 +38,7 @@ pub async fn run(arguments: RestoreStatusArguments, out: &mut (dyn Write + Send)
     }
     for standing in &all {
         let LocalRestoreStatus {
-            restore_id,
-            time,
-            phase,
-            why,
-            after_start,
-            progress,
-            is_running,
-            backup_id,
-            members,
-            outcome,
-            owes,
-            ..
+            restore_id, time, phase, why, after_start, progress, backup_id, members, outcome, ..
         } = standing;
         let ordered = time.map(|time| format!(", started {time:.0}")).unwrap_or_default();
         let _ = writeln!(words, "restore {restore_id}{ordered}: {phase}");
@@ -74,22 +61,8 @@ pub async fn run(arguments: RestoreStatusArguments, out: &mut (dyn Write + Send)
         if let Some(after_start) = after_start {
             let _ = writeln!(words, "  etcd:    {after_start}");
         }
-        match (outcome.is_none(), owes, is_running) {
-            (true, _, false) => words.push_str(
-                "  THE EXECUTOR IS NOT RUNNING: start it with `lifeboat restore join --location FILE`; add --identity \
-                 KEYFILE if the backup is encrypted\n",
-            ),
-            (false, true, false) => words.push_str(
-                "  THE EXECUTOR IS NOT RUNNING, so it cannot report this node's result to the other nodes: start it \
-                 again with `lifeboat restore join --location FILE`\n",
-            ),
-            (false, true, true) => {
-                words.push_str(
-                    "  the other nodes do not know this result yet, because it has not been written to the location. \
-                     If this takes more than a few minutes, check that the location is reachable\n",
-                );
-            }
-            (true, _, true) | (false, false, _) => {}
+        if let Some(warning) = executor_warning(standing) {
+            let _ = writeln!(words, "  {warning}");
         }
     }
     let kept = find_kept_data(&site.place).unwrap_or_default();
@@ -99,5 +72,24 @@ pub async fn run(arguments: RestoreStatusArguments, out: &mut (dyn Write + Send)
     if all.is_empty() && kept.is_empty() && from_file.is_none() {
         words.push_str("this node has not taken part in any restore\n");
     }
-    Ok(print_report(out, output, &words, &all)?)
+    Ok(print_report(out, output.output, &words, &all)?)
+}
+
+/// What is wrong with the executor of a restore, or with the report of its result.
+pub fn executor_warning(restore: &LocalRestoreStatus) -> Option<&'static str> {
+    match (restore.outcome.is_none(), restore.owes, restore.is_running) {
+        (true, _, false) => Some(
+            "THE EXECUTOR IS NOT RUNNING: start it with `lifeboat restore join --location FILE`; add --identity \
+             KEYFILE if the backup is encrypted",
+        ),
+        (false, true, false) => Some(
+            "THE EXECUTOR IS NOT RUNNING, so it cannot report this node's result to the other nodes: start it again \
+             with `lifeboat restore join --location FILE`",
+        ),
+        (false, true, true) => Some(
+            "the other nodes do not know this result yet, because it has not been written to the location. If this \
+             takes more than a few minutes, check that the location is reachable",
+        ),
+        (true, _, true) | (false, false, _) => None,
+    }
 }

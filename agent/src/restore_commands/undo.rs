@@ -1,8 +1,9 @@
-//! `restore undo`: `restore start` with the safety backup that this node recorded for a restore.
+//! `restore undo`: a restore of the safety backup that this node recorded for a restore.
 
 use std::io::Write;
 
 use lifeboat_archives::archives::ArchiveLocationArguments;
+use lifeboat_cli::selector::WantedBackup;
 use lifeboat_crds::mark::Outcome;
 use lifeboat_crds::order::{OrderedSafety, RestoreId};
 use lifeboat_restore::host_restores::HostRestoreError;
@@ -11,27 +12,45 @@ use lifeboat_restore::host_restores::restore_host::{RestoreHost, discover_restor
 use lifeboat_restore::host_restores::safety_record::SafetyRecord;
 use tokio_util::sync::CancellationToken;
 
-use super::start::{self, RestoreStartArguments};
+use super::arguments::{Approval, RestoreOptions};
+use super::restore_selector::RestoreSelector;
+use super::start::{self, LocationRestore};
 
-/// The positional argument is the ID of a restore here, and `--latest` means the last restore.
+#[derive(Debug, clap::Args)]
+pub struct UndoArguments {
+    #[command(flatten)]
+    which: RestoreSelector,
+    /// The same as `latest`, as in `restore start`.
+    #[arg(long = "latest", hide = true, conflicts_with_all = ["restore_name", "restore"])]
+    _latest: bool,
+    #[command(flatten)]
+    approval: Approval,
+    #[command(flatten)]
+    options: RestoreOptions,
+}
+
 pub async fn run(
-    mut arguments: RestoreStartArguments,
+    arguments: UndoArguments,
     out: &mut (dyn Write + Send),
     cancel: &CancellationToken,
 ) -> Result<(), HostRestoreError> {
-    let host = discover_restore_host(arguments.site.clone()).await?;
-    let id = find_restore(&host, arguments.backup.as_deref())?;
+    let UndoArguments { which, approval, mut options, .. } = arguments;
+    let host = discover_restore_host(options.site.clone()).await?;
+    let id = find_restore(&host, which.id()?.as_ref().map(RestoreId::as_str))?;
     let safety = find_safety_backup(&host, &id).map_err(HostRestoreError::Refused)?;
-    arguments.backup = Some(safety.backup_id);
-    arguments.trust = arguments.trust.or(safety.sha256);
-    arguments.is_undo = true;
+    options.trust = options.trust.or(safety.sha256);
+    if let Some(name) = &safety.location {
+        options.place.use_state_dir(&options.site.state_dir);
+        options.place.default_to_saved(name);
+    }
     if let Ok(order) = host.restore(&id).read_order_alone() {
-        arguments.place.default_to_cluster(&order.cluster);
+        options.place.default_to_cluster(&order.cluster);
         if order.cluster != order.backup.cluster {
-            arguments.allow_other_cluster.get_or_insert(order.cluster);
+            options.allow_other_cluster.get_or_insert(order.cluster);
         }
     }
-    start::run(arguments, out, cancel).await
+    let wanted = WantedBackup::Named(safety.backup_id);
+    start::run(LocationRestore { wanted, undoes: Some(id), options, approval: Some(approval) }, out, cancel).await
 }
 
 /// How to undo a restore that has just ended.
@@ -51,8 +70,6 @@ pub fn undo_text(host: &RestoreHost, id: &RestoreId, location: &ArchiveLocationA
 
 fn find_restore(host: &RestoreHost, wanted: Option<&str>) -> Result<RestoreId, HostRestoreError> {
     let mut restores = local_restores(host)?.into_iter();
-    // The EtcdRestore of a restore that was started on a node has this prefix.
-    let wanted = wanted.map(|id| id.trim_start_matches("api-less-"));
     let found = restores.find(|restore| match wanted {
         Some(id) => restore.restore_id.as_str() == id,
         None => restore.outcome == Some(Outcome::Committed),
@@ -80,7 +97,7 @@ fn find_safety_backup(host: &RestoreHost, id: &RestoreId) -> Result<SafetyRecord
     let directory = host.restore(id);
     SafetyRecord::read(directory.root()).ok_or_else(|| match directory.read_order_alone() {
         Ok(order) if order.author != host.name && order.safety != OrderedSafety::Skipped => format!(
-            "only node {0} knows the safety backup of restore {id}. Run `lifeboat restore undo {id} --location FILE` \
+            "only node {0} knows the safety backup of restore {id}. Run `lifeboat restore undo {id}` \
              on {0}, or pass the safety backup from `lifeboat backup list` to `lifeboat restore plan`",
             order.author
         ),

@@ -1,6 +1,7 @@
 //! The command lines of the README and the manual, for the parsers of both programs. Most can only be run on a cluster
 //! in a certain state, but every one can be parsed.
 
+use std::ffi::OsString;
 use std::path::Path;
 
 use clap::error::ContextKind;
@@ -22,6 +23,24 @@ pub fn parse_documented_commands<Cli: clap::Parser>(program: &str) -> usize {
         }
     }
     count
+}
+
+/// Parses every command line of `program` in the manuals of releases 0.1 and 0.2, and returns how many there are.
+/// `parse` gets the words of one line, starting with `program` as one word.
+pub fn parse_released_commands(program: &str, parse: impl Fn(Vec<OsString>) -> Result<(), clap::Error>) -> usize {
+    let lines = include_str!("../data/released/command-lines.txt").lines();
+    let lines: Vec<&str> = lines.filter_map(|line| line.strip_prefix(program)?.strip_prefix(' ')).collect();
+    for line in &lines {
+        // Every second part is in quotes, and is one word.
+        let parts = line.split('\'').enumerate();
+        let words = parts.flat_map(|(index, part)| match index % 2 {
+            0 => part.split_whitespace().collect(),
+            _ => vec![part],
+        });
+        let parsed = parse(std::iter::once(program).chain(words).map(OsString::from).collect());
+        assert!(parsed.is_ok(), "{program} {line}\n{parsed:?}");
+    }
+    lines.len()
 }
 
 /// Whether the refused value is one in capitals that the reader replaces, such as `ID`.

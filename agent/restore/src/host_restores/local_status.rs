@@ -115,7 +115,8 @@ pub fn only_open(site: &RestoreHost, wanted: Option<&RestoreId>) -> Result<Local
         (Some(only), true) => Ok(only),
         (None, _) => Err(HostRestoreError::Refused("no matching restore is in progress on this node".to_owned())),
         (Some(_), false) => Err(HostRestoreError::Refused(
-            "several restores are in progress on this node: choose one with --restore".to_owned(),
+            "several restores are in progress on this node: specify one of the IDs that `lifeboat restore list` shows"
+                .to_owned(),
         )),
     }
 }

@@ -22,7 +22,7 @@ pub fn refuse_while_busy(place: &EtcdDirectories) -> Result<(), HostRestoreError
     match find_open(&place.own_directory())? {
         None => Ok(()),
         Some(id) => Err(HostRestoreError::Refused(format!(
-            "cluster restore {id} is in progress on this node: see `lifeboat restore list`"
+            "cluster restore {id} is in progress on this node: see `lifeboat restore describe {id}`"
         ))),
     }
 }
