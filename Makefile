@@ -41,6 +41,7 @@ check: deps ## formatting and lints
 	cargo fmt --all -- --check
 	cargo clippy --workspace --all-targets --locked -- -D warnings
 	@hack/lint-scripts.sh
+	@hack/vale.sh
 
 .PHONY: check-plugin
 check-plugin: ## type-checks the plugin for macOS and Windows

@@ -6,14 +6,16 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 root=$PWD
+# The releases on conda-forge and in the Go module proxy. The rules work with both.
 version=3.13.1
+go_version=3.15.2
 prefix=$root/target/vale-$version
 if [ ! -x "$prefix/bin/vale" ]; then
   mkdir -p target
   if ! { command -v micromamba > /dev/null && hack/conda-forge.sh "$prefix" --no-deps "vale=$version"; }; then
-    echo "compiling Vale $version (once; with micromamba installed it is downloaded instead)" >&2
+    echo "compiling Vale $go_version (once; with micromamba installed it is downloaded instead)" >&2
     # Vale's parsers for source code are written in C.
-    CGO_ENABLED=1 GOBIN=$prefix/bin go install "github.com/errata-ai/vale/v3/cmd/vale@v$version"
+    CGO_ENABLED=1 GOBIN=$prefix/bin go install "github.com/errata-ai/vale/v3/cmd/vale@v$go_version"
   fi
 fi
 work=$(mktemp -d)

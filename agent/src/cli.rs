@@ -93,6 +93,9 @@ pub enum LifeboatCommand {
     /// Plan or perform an EtcdRecovery. Used internally by the agent.
     #[command(hide = true, name = crate::recover_objects::RECOVER_OBJECTS)]
     RecoverObjects,
+    /// Verify a backup, and send its snapshot to the plugin. Used internally by the agent.
+    #[command(hide = true, name = crate::transfer::TRANSFER_BACKUP)]
+    TransferBackup(Box<crate::transfer::TransferArguments>),
     /// Run a command that exits when its parent process exits. Used internally.
     #[command(hide = true, name = lifeboat_master::host::child::WITH_PARENT)]
     WithParent {

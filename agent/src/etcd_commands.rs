@@ -8,7 +8,7 @@
 
 mod backup;
 mod backup_report;
-mod file_check;
+pub mod file_check;
 mod file_kind;
 mod followed_manifests;
 mod inspect;
@@ -18,7 +18,7 @@ mod output;
 mod pod;
 pub mod reinitialize;
 mod restore;
-mod staging;
+pub mod staging;
 mod status;
 mod upload;
 
@@ -36,8 +36,9 @@ use lifeboat_restore::file::error::FileRestoreError;
 use lifeboat_restore::host_restores::HostRestoreError;
 use tokio_util::sync::CancellationToken;
 
-pub use self::backup::BackupCreateArguments;
+pub use self::backup::EtcdBackupArguments;
 pub use self::file_check::check_kind;
+pub use self::inspect::InspectArguments;
 pub use self::output::{OutputFormat, print_report, printable};
 pub use self::pod::{EtcdPodAction, run_pod_action};
 pub use self::restore::parse_member;

@@ -20,6 +20,7 @@ mod rebuild_checks;
 mod recover_objects;
 mod restart_kubelet;
 mod restore_commands;
+mod transfer;
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -33,7 +34,7 @@ use lifeboat_master::host::enter::exec_host_program;
 use lifeboat_master::host::keys::{HostKeysError, KeyDirectory};
 use lifeboat_open::directory::remove_afterwards;
 use lifeboat_process::logging::{LogArguments, start_logging};
-use lifeboat_process::signals::stop_on_signal;
+use lifeboat_process::signals::run_interruptible;
 use lifeboat_process::version::VERSION;
 use tokio_util::sync::CancellationToken;
 
@@ -129,6 +130,10 @@ fn main() -> ExitCode {
         LifeboatCommand::RecoverObjects => {
             run_to_end(async |cancel| run_recover_objects(&cancel).await.map_err(|words| (1, words)))
         }
+        LifeboatCommand::TransferBackup(arguments) => run_to_end(async |cancel| {
+            let ran = transfer::run_transfer(&arguments, &mut std::io::stdout(), &cancel).await;
+            ran.map_err(|error| (1, error.to_string()))
+        }),
         LifeboatCommand::WithParent { parent, line } => {
             let error = exec_program(parent, &line);
             let _ = writeln!(std::io::stderr(), "lifeboat: {line:?}: {error}");
@@ -177,12 +182,9 @@ fn check_health(check: impl AsyncFnOnce() -> Result<bool, CommandError>) -> Exit
 
 /// Runs a command of the command line; its words go to standard error, its code to the shell.
 fn run_to_end(command: impl AsyncFnOnce(CancellationToken) -> Result<(), (u8, String)>) -> ExitCode {
-    let ran = runtime().map_err(|error| (1, format!("{error:#}"))).and_then(|runtime| {
-        runtime.block_on(async {
-            let cancel = stop_on_signal().map_err(|error| (1, error.to_string()))?;
-            command(cancel).await
-        })
-    });
+    let ran = runtime()
+        .map_err(|error| (1, format!("{error:#}")))
+        .and_then(|runtime| run_interruptible(runtime, command).unwrap_or_else(|error| Err((1, error.to_string()))));
     match ran {
         Ok(()) => ExitCode::SUCCESS,
         // The command has already explained its result.

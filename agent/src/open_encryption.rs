@@ -4,8 +4,10 @@ use std::path::{Path, PathBuf};
 
 use lifeboat_archives::archive::sealed_files::unseal_files;
 use lifeboat_archives::archives::read_identities;
+use lifeboat_cli::input::{MAX_INPUT_BYTES, read_input};
 use lifeboat_master::data_volume::at_rest::AtRestKeys;
 use lifeboat_master::data_volume::at_rest_samples::{EncryptionSamples, StoredGroup};
+use lifeboat_master::host::encoding::decode_text;
 use lifeboat_master::host::servers::ManifestServers;
 use lifeboat_open::encryption::{find_socket, reach_plugins};
 use lifeboat_open::master::RunningApiServer;
@@ -25,7 +27,8 @@ impl EncryptionConfig {
             .and_then(|running| running.arguments.get("encryption-provider-config").map(|path| running.file(path)));
         let Some(path): Option<PathBuf> = given.map(Path::to_owned).or(of_running) else { return Ok(None) };
         let origin = path.display().to_string();
-        let text = std::fs::read_to_string(&path).map_err(|error| unusable(&origin, &error.to_string()))?;
+        let text = read_input(&path, MAX_INPUT_BYTES).and_then(|bytes| decode_text(bytes.to_vec()));
+        let text = text.map_err(|error| unusable(&origin, &error.to_string()))?;
         Ok(Some(Self { origin, text }))
     }
 

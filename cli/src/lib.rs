@@ -11,3 +11,4 @@ pub mod progress;
 pub mod rows;
 pub mod selector;
 pub mod time;
+pub mod transfer;

@@ -79,3 +79,9 @@ impl Parser for TypedLine {
 fn every_command_line_of_the_manual_is_accepted() {
     assert!(manual::parse_documented_commands::<TypedLine>("kubectl lifeboat") >= 5);
 }
+
+#[test]
+fn every_command_line_of_the_released_manuals_is_accepted() {
+    let parse = |words| <TypedLine as clap::Parser>::try_parse_from(words).map(drop);
+    assert!(manual::parse_released_commands("kubectl lifeboat", parse) >= 18);
+}

@@ -2,7 +2,7 @@
 //! data needs it. A kubelet that follows manifests (`static_pods`), Kublr's services (`kublr`), or the supervisor in
 //! etcd's pod, which implements it for its child. Never decides when.
 
-mod api_server;
+pub mod api_server;
 pub mod error;
 pub mod hold;
 pub mod joining_manifest;

@@ -27,13 +27,13 @@ use lifeboat_archives::keyring::Keyring;
 use lifeboat_archives::location::bucket::BucketKeys;
 use lifeboat_archives::location::{LocationError, LocationOpener};
 use lifeboat_archives::manifest::ClusterManifests;
+use lifeboat_cli::input::read_regular_file;
 use lifeboat_crds::location::AccessMode;
 use lifeboat_crds::order::RestoreId;
 use lifeboat_crds::restore::Decryption;
 use lifeboat_crds::{EtcdBackupLocation, NodeName, Reason, TaskError};
 use lifeboat_executor::{OrderLookup, RestoreStartError, SealOutcome, find_newest};
 use lifeboat_master::host::shell_words::shell_path;
-use lifeboat_master::host::small_file::read_small;
 use lifeboat_master::node::NodeArguments;
 use lifeboat_master::waits::STORE_ANSWERS_WITHIN;
 use lifeboat_protocol::start::{SealRefusal, StartRefusal};
@@ -160,7 +160,7 @@ impl RestoreAgent {
             }
             (None, Some(path)) => {
                 let resolved = self.host.options().root.resolve(Path::new(path));
-                let read = tokio::task::spawn_blocking(move || read_small(&resolved, LARGEST_IDENTITY)).await;
+                let read = tokio::task::spawn_blocking(move || read_regular_file(&resolved, LARGEST_IDENTITY)).await;
                 match read {
                     Ok(Ok(bytes)) => Ok(Some(bytes)),
                     Ok(Err(error)) => Err(missing(format!(

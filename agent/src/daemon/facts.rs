@@ -184,7 +184,7 @@ pub fn certificate_warning(not_after: Option<Timestamp>, now: Timestamp) -> Opti
 fn member_problems(discovery: &EtcdDiscovery, member: &MemberStatus) -> Vec<String> {
     let mut problems = Vec::new();
     if !member.has_leader() {
-        problems.push("the etcd member has no leader: check that a majority of the members is running".to_owned());
+        problems.push("the etcd member has no leader: run `lifeboat doctor` on this node".to_owned());
     }
     if member.own_alarms().any(|alarm| alarm == "CORRUPT") {
         problems.push(

@@ -46,7 +46,7 @@ pub struct EtcdBackupArguments {
     #[arg(long, value_name = "N", requires = "file", value_parser = clap::value_parser!(u16).range(1..))]
     keep_last: Option<u16>,
     #[command(flatten)]
-    location: BackupLocationArguments,
+    pub location: BackupLocationArguments,
     /// Take the snapshot even if the member has no leader. Its data may be outdated, so use this only as a last resort
     /// when quorum is lost. Requires --file.
     #[arg(long, requires = "file")]
@@ -63,55 +63,6 @@ pub struct EtcdBackupArguments {
     output: OutputFormat,
     #[command(flatten)]
     node: NodeArguments,
-}
-
-/// Flags of `backup create`.
-#[derive(Debug, clap::Args)]
-pub struct BackupCreateArguments {
-    /// Name of the backup in the location.
-    #[arg(value_name = "NAME", conflicts_with = "file")]
-    backup_name: Option<String>,
-    /// Write a snapshot file instead of using a location. An existing file is never overwritten. `{time}` in the name
-    /// is replaced by the time in UTC.
-    #[arg(long)]
-    file: Option<PathBuf>,
-    #[command(flatten)]
-    location: BackupLocationArguments,
-    /// Take the snapshot even if the member has no leader. Use this when quorum is lost. Requires --file.
-    #[arg(long, requires = "file")]
-    without_leader: bool,
-    /// Timeout for reading the snapshot from etcd, such as 5m (default 90s). A slow read makes etcd's database grow.
-    #[arg(long, alias = "transfer-seconds", value_name = "DURATION", value_parser = parse_timeout)]
-    transfer_timeout: Option<u64>,
-    /// Has no effect: the command always waits for the backup.
-    #[arg(long = "wait", hide = true)]
-    _wait: bool,
-    /// Print nothing on success. Useful with cron, which sends all output by mail.
-    #[arg(short, long)]
-    quiet: bool,
-    /// Output format.
-    #[arg(short, long, value_enum, default_value_t)]
-    output: OutputFormat,
-    #[command(flatten)]
-    node: NodeArguments,
-}
-
-impl From<BackupCreateArguments> for EtcdBackupArguments {
-    fn from(arguments: BackupCreateArguments) -> Self {
-        let BackupCreateArguments {
-            backup_name,
-            file,
-            mut location,
-            without_leader,
-            transfer_timeout,
-            _wait,
-            quiet,
-            output,
-            node,
-        } = arguments;
-        location.backup_name = backup_name;
-        Self { file, keep_last: None, location, without_leader, transfer_timeout, quiet, output, node }
-    }
 }
 
 /// Longest that etcd is read where nobody says it.

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use lifeboat_archives::archives::{ArchiveProof, JudgedArchive, ListedArchive, ShownArchive};
+use lifeboat_archives::archives::{ArchiveProof, JudgedArchive, ListedArchive};
 use lifeboat_master::data_volume::command_result::CommandResult;
 use lifeboat_restore::file::order::FileOrderDocument;
 use lifeboat_restore::file::outcome::FileRestoreResult;
@@ -37,10 +37,12 @@ fn generate() -> Value {
     let output = json!({
         "backup create": backup,
         "backup list": generator.subschema_for::<Vec<ListedArchive<'static>>>(),
-        "backup describe": generator.subschema_for::<ShownArchive<'static>>(),
+        "backup describe": generator.subschema_for::<ListedArchive<'static>>(),
         "backup verify": proof,
+        "backup download": proof,
         "backup fetch": proof,
         "backup retention": generator.subschema_for::<Vec<JudgedArchive>>(),
+        "restore plan": generator.subschema_for::<ShownPlan<'static>>(),
         "restore start": generator.subschema_for::<ShownPlan<'static>>(),
         "restore status": generator.subschema_for::<Vec<LocalRestoreStatus>>(),
         "etcd backup": backup,

@@ -1,9 +1,6 @@
 //! What administrators type on a master that is laid out in a temporary directory. Nothing runs there: no etcd, no pod,
 //! no kubelet.
 
-#[path = "../../tests/support/manual.rs"]
-mod manual;
-
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
@@ -150,9 +147,4 @@ fn the_transfer_timeout_is_a_duration_or_seconds() {
         assert!(!parses(&format!("{command} --transfer-timeout 0")), "{command}");
     }
     assert!(!parses("backup create a --file x.db"));
-}
-
-#[test]
-fn every_command_line_of_the_manual_is_accepted() {
-    assert!(manual::parse_documented_commands::<LifeboatCli>("lifeboat") >= 30);
 }

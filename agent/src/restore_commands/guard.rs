@@ -126,6 +126,7 @@ async fn overrule(node: NodeArguments, out: &mut (dyn Write + Send)) -> Result<(
 }
 
 async fn guard(once: bool, node: NodeArguments, cancel: &CancellationToken) -> Result<(), HostRestoreError> {
+    lifeboat_process::signals::require_orderly_stop();
     let _ = start_logging(&LogArguments::standard());
     let directory = GuardDirectory::below(&node.state_dir);
     let mut watch = GuardWatch::new(node);

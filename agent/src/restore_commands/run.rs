@@ -47,6 +47,7 @@ pub struct RestoreRunArguments {
 /// After an error the journal cannot be used any more in this process: start it again.
 pub async fn run(arguments: RestoreRunArguments, cancel: &CancellationToken) -> Result<(), HostRestoreError> {
     let RestoreRunArguments { restore: id, site } = arguments;
+    lifeboat_process::signals::require_orderly_stop();
     let _ = start_logging(&LogArguments::standard());
     let site = discover_restore_host(site).await?;
     let directory = site.restore(&id);

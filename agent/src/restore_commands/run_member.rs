@@ -16,6 +16,7 @@ use super::run::RestoreRunArguments;
 /// After an error the journal cannot be used any more in this process: start it again.
 pub async fn run(arguments: RestoreRunArguments, cancel: &CancellationToken) -> Result<(), HostRestoreError> {
     let RestoreRunArguments { restore: id, site } = arguments;
+    lifeboat_process::signals::require_orderly_stop();
     let _ = start_logging(&LogArguments::standard());
     let site = discover_restore_host(site).await?;
     let directory = MemberRunDirectory::of(&site.lifeboat(), &id);

@@ -79,7 +79,7 @@ fn judge(member: &EtcdMember, unchanged_for: Duration, agreements: &[MemberAgree
         Some(true) => ReadyState::current(ReadyReason::Accepted, healthy_words(node, &facts.alarms, &facts.errors)),
         Some(false) => ReadyState::failing_for_now(
             Reason::NoHealthyMember,
-            format!("etcd on {node} has no leader: check that a majority of the etcd members are running"),
+            format!("etcd on {node} has no leader: run `lifeboat doctor` on that node"),
         ),
         None => ReadyState::waiting(Reason::Pending, format!("etcd on {node} has not been checked yet")),
     }

@@ -69,7 +69,7 @@ fn absent(failure: &CommandFailure, absence: SignedDuration) -> Option<ProgressM
     match failure {
         CommandFailure::Unreachable(_) | CommandFailure::Refused(_) => {
             let stage = "the API server is down, which is expected while the nodes switch to the restored data; on a \
-                         control-plane node, run: lifeboat restore list";
+                         control-plane node, run: lifeboat restore watch";
             Some(ProgressMoment { stage: stage.to_owned(), figures })
         }
         // Also what servers say that have only just started.

@@ -60,7 +60,7 @@ impl ServiceHold {
     }
 
     pub fn turn_on(&self) -> Result<(), DataVolumeError> {
-        let text = b"Kublr's services are blocked from starting on this node: see `lifeboat restore list`\n";
+        let text = b"Kublr's services are blocked from starting on this node: see `lifeboat restore describe`\n";
         Ok(crashsafe::replace_file(&self.file, text, 0o600)?)
     }
 
@@ -72,7 +72,7 @@ impl ServiceHold {
     /// What a unit is told. A `%` would begin one of systemd's own words.
     fn drop_in(&self) -> String {
         format!(
-            "# By Lifeboat, while it restores etcd on this node. Run `lifeboat restore list` to see the progress.\n\
+            "# By Lifeboat, while it restores etcd on this node. Run `lifeboat restore describe` to see the progress.\n\
              [Unit]\nConditionPathExists=!{}\n",
             self.file.display().to_string().replace('%', "%%")
         )

@@ -75,10 +75,7 @@ pub enum MemberWait {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum QuorumRefusal {
-    #[error(
-        "no other member responds, so there is no quorum to copy the data from: restore the cluster from a backup \
-         instead"
-    )]
+    #[error("no other member responds, so there is no quorum to copy the data from")]
     Silent,
     #[error(
         "the other members disagree on the cluster ID or the leader, or one of them reports the CORRUPT alarm: fix \
@@ -89,7 +86,7 @@ pub enum QuorumRefusal {
         "{healthy} of the {others} other voting members are healthy, but {quorum} are needed for quorum in a cluster \
          of {voters}{}",
         if *voters < 3 {
-            "; a cluster of one or two members always loses quorum when one is removed: restore it from a backup"
+            "; a cluster of one or two members always loses quorum when one is removed"
         } else {
             ""
         }

@@ -9,21 +9,12 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use lifeboat_archives::archives::file::PortableFile;
+pub use lifeboat_archives::archives::saved_locations::cached_locations;
+use lifeboat_archives::archives::saved_locations::{FILE, LOCATIONS};
 use lifeboat_master::host::crashsafe::{self, FileWriteError};
-
-const LOCATIONS: &str = "locations";
-const FILE: &str = "location.yaml";
 
 pub fn cached_location_path(state_dir: &Path, name: &str) -> PathBuf {
     state_dir.join(LOCATIONS).join(name).join(FILE)
-}
-
-pub fn cached_locations(state_dir: &Path) -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(state_dir.join(LOCATIONS)).into_iter().flatten().flatten();
-    let mut files: Vec<PathBuf> = entries.map(|entry| entry.path().join(FILE)).collect();
-    files.retain(|file| file.exists());
-    files.sort();
-    files
 }
 
 /// Whether other files are kept for a location than these.

@@ -133,6 +133,7 @@ pub fn perform_locked(
     _node: &FileLock,
     say: &mut dyn FnMut(&str),
 ) -> Result<FileRestoreOutcome, FileRestoreError> {
+    lifeboat_process::signals::require_orderly_stop();
     let place = job.place;
     adopt_released_journals(place)?;
     // Under the lock: whoever held it before may have taken back what was there.

@@ -27,7 +27,7 @@ pub async fn install_guard(given: &NodeArguments) -> Result<bool, HostRestoreErr
 /// starting.
 fn unit(program: &Path) -> String {
     format!(
-        "# Lifeboat {VERSION}\n[Unit]\nDescription=Guard of this master's etcd by Lifeboat\nDocumentation={}\n\
+        "# Lifeboat {VERSION}\n[Unit]\nDescription=Lifeboat guard for this node's etcd\nDocumentation={}\n\
          Before=kubelet.service\nWants=network-online.target\nAfter=network-online.target \
          local-fs.target\n\n[Service]\nType=notify\n\
          NotifyAccess=main\nExecStart={} restore guard run\nRestart=on-failure\nRestartSec=10\nTimeoutStartSec=60\n\

@@ -216,7 +216,7 @@ fn words_of(reason: HoldReason, order: Option<&Order>) -> String {
         ),
         HoldReason::LostUndecided => format!(
             "{held}: a restore that declares this node as lost is in progress ({restore}). The guard checks every few \
-             seconds. When the restore has finished, either this node starts, or `lifeboat restore list` shows what to \
+             seconds. When the restore has finished, either this node starts, or `lifeboat restore describe` shows what to \
              do"
         ),
         HoldReason::PeersElsewhere | HoldReason::Asking => format!(

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use lifeboat_crds::order::RestoreId;
 
 use lifeboat_archives::archives::file::PortableFile;
+use lifeboat_cli::input::{MAX_INPUT_BYTES, read_input};
 use lifeboat_master::host::crashsafe::{self, FileWriteError};
-use lifeboat_master::host::small_file::read_small;
 use zeroize::Zeroizing;
 
 use super::HostRestoreError;
@@ -23,11 +23,11 @@ const IDENTITY: &str = "identity";
 const SOURCE: &str = "source";
 
 /// A file of private keys has some hundred bytes a key.
-pub const LARGEST_IDENTITY: u64 = 64 << 10;
+pub const LARGEST_IDENTITY: u64 = MAX_INPUT_BYTES;
 
 pub fn read_identity(path: Option<&Path>) -> Result<Option<Zeroizing<Vec<u8>>>, HostRestoreError> {
     let Some(path) = path else { return Ok(None) };
-    let read = read_small(path, LARGEST_IDENTITY);
+    let read = read_input(path, LARGEST_IDENTITY);
     let refused = |error| HostRestoreError::Refused(format!("{} cannot be read: {error}", path.display()));
     read.map(Some).map_err(refused)
 }

@@ -4,6 +4,7 @@
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
+use lifeboat_cli::input::{MAX_INPUT_BYTES, read_input};
 use lifeboat_crds::NodeName;
 use lifeboat_crds::document::Envelope;
 use lifeboat_crds::journal::{Journal, decode};
@@ -90,7 +91,8 @@ impl ManualDecision {
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, HostRestoreError> {
-    std::fs::read(path)
+    read_input(path, MAX_INPUT_BYTES)
+        .map(|bytes| bytes.to_vec())
         .map_err(|error| HostRestoreError::Refused(format!("{} cannot be read: {error}", path.display())))
 }
 

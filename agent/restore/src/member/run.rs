@@ -95,6 +95,7 @@ impl<'r> MemberRun<'r> {
     /// Does all of it but to write the end down; nothing where this process is to stop before.
     /// After an error carry it out anew.
     pub async fn carry_out(&mut self, cancel: &CancellationToken) -> Result<Option<MemberEnd>, HostRestoreError> {
+        lifeboat_process::signals::require_orderly_stop();
         while !self.directory.is_void() {
             if cancel.is_cancelled() {
                 return Ok(None);

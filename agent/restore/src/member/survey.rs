@@ -86,7 +86,7 @@ fn try_manifest(node: &LocalMaster) -> Option<String> {
     let Some(path) = &node.discovery().manifest else {
         return Some("no static pod manifest for etcd was found on this node".to_owned());
     };
-    let read = std::fs::read_to_string(node.options.root.resolve(path));
+    let read = lifeboat_master::host::encoding::read_text_file(&node.options.root.resolve(path));
     read.map_err(|error| format!("{}: {error}", path.display())).and_then(|text| joining_manifest(&text, "m=u")).err()
 }
 

@@ -23,6 +23,7 @@ pub async fn publish_order(
     mut restore: EtcdRestore,
     again: impl Fn(i32) -> EtcdRestore,
 ) -> Result<StartedRestore, HostRestoreError> {
+    lifeboat_process::signals::require_orderly_stop();
     loop {
         let planned = PlannedRequest::of(&restore)
             .ok_or_else(|| HostRestoreError::Failed("the plan specifies no backup".to_owned()))?;

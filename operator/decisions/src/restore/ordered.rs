@@ -52,7 +52,7 @@ impl RestoreEvaluation<'_> {
         let deadline = after(after(assignment.time.0, bounds), TO_BE_TOLD);
         if self.now >= deadline {
             let words = "the deadline has passed, and no node has reported the outcome of the restore: run `lifeboat \
-                         restore list` on the control-plane nodes";
+                         restore describe` on the control-plane nodes";
             return self.fail(Reason::DeadlineExceeded, words.to_owned());
         }
         let progress = self.progress();
