@@ -819,7 +819,7 @@ fn an_order_that_nobody_tells_of_is_given_up_at_its_deadline() {
     world.unchanged_for = Duration::from_secs(4_000);
     assert!(world.step(deadline - 1).is_empty(), "a silent agent is no reason for a second order");
     assert_eq!(world.step(deadline), ["RestoreFailed"]);
-    assert_shown(&world.object(), ExpectedReady::Failed("DeadlineExceeded"), "lifeboat restore list");
+    assert_shown(&world.object(), ExpectedReady::Failed("DeadlineExceeded"), "lifeboat restore describe");
     world.tell(0, "RolledBack", json!({}));
     assert_eq!(world.step(deadline + 10), ["RestoreRolledBack"], "the truth counts");
 }
