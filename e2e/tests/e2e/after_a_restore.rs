@@ -210,7 +210,7 @@ async fn a_restore_is_undone_by_the_printed_command() -> Result<()> {
     let environment = plugin(&cluster, undo)?;
     terminal.envs(environment.as_std().get_envs().filter_map(|(name, value)| Some((name, value?))));
     terminal.env("SHELL", "/bin/sh").args(["--quiet", "--return", "--command", undo, "/dev/null"]).kill_on_drop(true);
-    let undoing = run_with_input(&mut cluster, terminal, "undo-back\n").await?;
+    let undoing = run_with_input(&mut cluster, terminal, "yes\n").await?;
     let undoing = undoing.ended(0, &["undo-back"])?;
     ensure!(!undoing.out.contains("restore reapply"), "it would bring back the settings that were just undone");
 
@@ -252,7 +252,9 @@ async fn a_safety_backup_is_found_by_its_id_without_an_etcdbackup() -> Result<()
 async fn plan_and_approve(masters: &TestMasters, arguments: &[&str]) -> Result<MasterCommandOutput> {
     let run =
         async |more: &[&str]| masters.run_program(&masters.nodes()[0], LIFEBOAT, &[arguments, more].concat()).await;
-    let plan = run(&["-o", "json"]).await?.done()?.json()?;
+    // `restore start` only shows the plan anyway, and has no such flag.
+    let dry_run: &[&str] = if arguments.contains(&"undo") { &["--dry-run"] } else { &[] };
+    let plan = run(&[dry_run, &["-o", "json"]].concat()).await?.done()?.json()?;
     let ended = run(&["--approve", plan["approvalCode"].as_str().context("no code")?]).await?;
     println!("{}{}", ended.out, ended.err);
     ended.done()
@@ -276,7 +278,7 @@ async fn a_restore_on_a_node_is_undone_by_the_printed_command() -> Result<()> {
     plan_and_approve(&masters, &undo).await?;
     ensure!(masters.created().await? == ["newer"]);
     let unknown = [&["restore", "undo", "0123456789abcdef0123"], &undo[3..]].concat();
-    masters.run(&masters.nodes()[0], &unknown).await?.refused(&["0123456789abcdef0123", "lifeboat restore status"])?;
+    masters.run(&masters.nodes()[0], &unknown).await?.refused(&["0123456789abcdef0123", "lifeboat restore list"])?;
     masters.bed.shutdown().await
 }
 
@@ -344,6 +346,8 @@ async fn status_waits_for_an_api_server_that_has_just_started() -> Result<()> {
     let user = PluginUser::new(&cluster, cluster.bed.kubeconfig())?;
     let status = user.kubectl(&["lifeboat", "status", "-o", "json"]).await?.json()?;
     let checks = status["checks"].as_array().context("no checks")?;
-    ensure!(!checks.is_empty() && checks.iter().all(|check| check["verdict"] != "unknown"), "{status:#}");
+    // If the restart was slow, the killed operator's lease is stale by now. Such findings were read all the same.
+    let was_read = |check: &Value| check["verdict"] != "unknown" || text(check, "/finding").starts_with("stale, ");
+    ensure!(!checks.is_empty() && checks.iter().all(was_read), "{status:#}");
     cluster.shutdown().await
 }

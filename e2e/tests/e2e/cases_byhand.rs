@@ -145,7 +145,7 @@ async fn a_backup_to_a_slow_disk_obeys_its_timeout_and_signals_and_leaves_no_fil
     };
     let backup = format!("{LIFEBOAT} etcd backup --file /root/slow/etcd.db");
     let late = run(format!("{backup} --transfer-seconds 4")).await?;
-    late.ended(1, &[" 4 s", "--transfer-seconds"])?;
+    late.ended(1, &[" 4 s", "--transfer-timeout"])?;
     for signal in ["INT", "TERM"] {
         let stopped = run(format!("timeout --kill-after 30 --signal {signal} 4 {backup}")).await?;
         stopped.ended(124, &[])?.with_error("backup-file-interrupted")?;
@@ -202,7 +202,7 @@ async fn location_files_are_understood_as_people_write_them_or_refused_with_advi
     let list = json!({"apiVersion": "v1", "kind": "List", "items": [item("prod"), item("test")]});
     case.write("/root/list.json", &list.to_string())?;
     for file in ["all.yaml", "list.json"] {
-        case.lifeboat(&format!("backup list --location {file}")).await?.refused(&["--name", "prod, test"])?;
+        case.lifeboat(&format!("backup list --location {file}")).await?.refused(&["--location-name", "prod, test"])?;
     }
     case.lifeboat("backup list --location tab.yaml").await?.refused_as("location-file-with-tab")?;
     case.lifeboat("backup create --quiet --location all.yaml --name prod").await?.done()?;

@@ -115,7 +115,7 @@ async fn a_snapshot_that_does_not_list_its_voters_needs_the_members_as_flags() -
     masters.stop_all().await?;
     forget_voters(&first.path(FILE), &first.path(OLD))?;
     let refusal = masters.restore(first, &["--file", OLD, "--skip-hash-check", "--perform"]).await?;
-    assert_message("file-restore-without-voters", refusal.refused(&["--member"])?.error()?);
+    assert_message("file-restore-without-voters", refusal.refused(&["--cluster-member"])?.error()?);
     masters.bed.shutdown().await
 }
 

@@ -319,7 +319,7 @@ async fn the_guard_holds_a_node_that_missed_a_restore_until_it_is_reinitialized(
     masters.bed.disconnect_s3()?;
     guard(&["run", "--once"]).await?.refused_as("guard-peers-in-other-cluster")?;
     masters.bed.reconnect_s3()?;
-    guard(&["run", "--once"]).await?.refused(&[&id, "lifeboat etcd reinitialize"])?;
+    guard(&["run", "--once"]).await?.refused(&[&id, "lifeboat member repair"])?;
     let guarding = masters.bed.spawn_in(Some(sleeper), LIFEBOAT, &["restore", "guard", "run"], &[], "guard")?;
     masters.run(sleeper, &["etcd", "status"]).await?.refused(&["HELD"])?;
     guard(&["uninstall"]).await?.refused(&["HELD"])?;

@@ -98,7 +98,7 @@ async fn an_emptied_first_node_starts_no_etcd_until_it_is_reinitialized() -> Res
     empty_volume(first)?;
     let from = masters.log_end(first);
     first.start_pod("etcd").await?;
-    masters.wait_log(first, from, "lifeboat etcd reinitialize", SOON).await?;
+    masters.wait_log(first, from, "lifeboat member repair", SOON).await?;
     // An answer to a command shows that the supervisor has checked again, and still holds etcd.
     std::fs::write(first.path(VOLUME).join("command"), "defragment\n")?;
     masters.wait_json(first, "command-result", SOON, |result| result["outcome"] == "Refused").await?;
@@ -178,7 +178,7 @@ async fn of_two_members_that_ask_at_once_one_is_refused() -> Result<()> {
         } else {
             let message = result["message"].as_str().context("no message")?;
             // Timing decides why: the lock, the learner among the members, or the other member being down.
-            let reasons = ["re-initialised now", "one change of the members", "and there is 1"];
+            let reasons = ["is being re-initialised", "one membership change", "but there is 1"];
             ensure!(reasons.iter().any(|reason| message.contains(reason)), "{message}");
             ensure!(masters.members().await?[&node.name] == before[&node.name]);
         }

@@ -410,11 +410,13 @@ async fn a_failed_restore_holds_etcd_until_somebody_acts() -> Result<()> {
 /// The node's old data belongs to a cluster that no longer exists, so it gets the data of the others.
 async fn abort_and_join_the_others(masters: &TestMasters, node: &TestbedNode) -> Result<()> {
     let reinitialize = ["etcd", "reinitialize", "--wait"];
-    masters.run(node, &reinitialize).await?.refused(&["--abort"])?.with_error("reinitialize-restore-is-held")?;
+    let refusal = masters.run(node, &reinitialize).await?.refused(&["--abort"])?;
+    // Without the doctor's advice, which depends on how far the other nodes are.
+    assert_wording("reinitialize-restore-is-held", refusal.error()?.split("\n\n").next().unwrap_or_default());
     // A command file is refused too: left in place, it would be obeyed when the hold ends.
     std::fs::write(node.path(VOLUME).join("command"), "reinitialize\n")?;
     masters.wait_json(node, "command-result", SOON, |result| result["outcome"] == "Refused").await?;
-    masters.run(node, &["etcd", "restore", "--abort"]).await?.ended(0, &["lifeboat etcd reinitialize"])?;
+    masters.run(node, &["etcd", "restore", "--abort"]).await?.ended(0, &["lifeboat member repair"])?;
     masters.run(node, &reinitialize).await?.done()?;
     masters.see_equal().await.map(drop)
 }

@@ -223,7 +223,8 @@ impl<'m> RestoreMatrix<'m> {
         let all = self.all();
         let ordered = self.restores.order(all[0], &SHORTEST).await?;
         self.restores.join(all[1], &ordered.code).await?.done()?;
-        self.restores.start(all[1], &SHORTEST).await?.refused(&[&ordered.id, "lifeboat restore status"])?;
+        let describe = format!("lifeboat restore describe {}", ordered.id);
+        self.restores.start(all[1], &SHORTEST).await?.refused(&[&describe])?;
         self.restores.lifeboat(all[0], &["restore", "cancel"]).await?.done()?;
         let (outcome, outage) = self.end(&all[..2], &ordered, &before).await?;
         ensure!(outcome == "AllOld", "{outcome}");

@@ -112,14 +112,14 @@ async fn a_restore_of_another_cluster_is_undone_on_a_node() -> Result<()> {
         println!("{}", String::from_utf8_lossy(&output.stderr));
         anyhow::Ok((output.status.code(), output.stdout))
     };
-    let (code, blocked) = undo(&["-o", "json"]).await?;
+    let (code, blocked) = undo(&["--dry-run", "-o", "json"]).await?;
     let blockers = serde_json::from_slice::<Value>(&blocked)?["blockers"].to_string();
     ensure!(
         code == Some(4) && blockers.contains("OtherCluster: ") && blockers.contains("--without-data"),
         "{blockers}"
     );
 
-    let plan: Value = serde_json::from_slice(&undo(&["--without-data", "-o", "json"]).await?.1)?;
+    let plan: Value = serde_json::from_slice(&undo(&["--without-data", "--dry-run", "-o", "json"]).await?.1)?;
     let (code, _) = undo(&["--without-data", "--approve", plan["approvalCode"].as_str().context("no code")?]).await?;
     ensure!(code == Some(0), "{plan:#}");
     ensure!(cluster.cluster_uid().await? == own && cluster.markers().await? == ["after"]);
