@@ -81,8 +81,7 @@ async fn if_agents_may_not_restore_a_member_restore_names_the_command_for_that_n
     let wanted = json!({"apiVersion": "etcd.lifeboat.dev/v1alpha1", "kind": "EtcdRestore", "metadata": {"name": name},
         "spec": {"member": {"nodeName": "master-1"}}});
     cluster.apply(&wanted).await?;
-    let seen =
-        cluster.wait_until("etcdr", name, |r| message(r, "Ready").contains("lifeboat etcd reinitialize")).await?;
+    let seen = cluster.wait_until("etcdr", name, |r| message(r, "Ready").contains("lifeboat member repair")).await?;
     ensure!(!message(&seen, "Ready").contains("lifeboat restore"), "{seen:#}");
     cluster.shutdown().await
 }

@@ -276,7 +276,13 @@ async fn an_altered_manifest_is_refused() -> Result<()> {
     }
     let (code, said) = lifeboat.run(&["backup", "list", "--host-keys", &host_keys]).await?;
     ensure!(code == Some(0), "{code:?} {said}");
-    ensure_names(line_naming(&said, &id)?, &["INVALID"])?;
-    ensure_names(line_naming(&said, text(&intact, "/status/backupId"))?, &[" known"])?;
+    ensure_names(line_naming(&said, &id)?, &["signature: INVALID"])?;
+    let intact_id = text(&intact, "/status/backupId");
+    ensure!(!line_naming(&said, intact_id)?.contains("signature:"), "{said}");
+    let (code, said) = lifeboat.run(&["backup", "list", "--host-keys", &host_keys, "-o", "json"]).await?;
+    ensure!(code == Some(0), "{code:?} {said}");
+    let listed: Vec<Value> = serde_json::from_str(&said)?;
+    let row = listed.iter().find(|row| row["backupId"] == intact_id).context("the intact backup is not listed")?;
+    ensure!(row["signature"]["state"] == "Valid", "{row:#}");
     cluster.shutdown().await
 }

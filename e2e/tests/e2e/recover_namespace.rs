@@ -219,7 +219,7 @@ async fn a_deleted_namespace_comes_back_once() -> Result<()> {
     let has = |name: &str| planned.iter().any(|one| one == name);
     ensure!(has("CustomResourceDefinition/toys.shop.example.org") && !has("Job/report-1"), "{planned:?}");
     let plan = shop.stdout(recover).await?;
-    ensure!(plan.contains("--approve"), "{plan}");
+    ensure!(plan.contains("--yes"), "{plan}");
     for (snapshot, object) in [
         ("recover-definition-is-needed", "CustomResourceDefinition toys.shop.example.org:"),
         ("recover-job-had-finished", "Job shop/report-1:"),

@@ -186,7 +186,11 @@ async fn a_repair_that_waits_for_the_lock_can_be_cancelled() -> Result<()> {
     create(&cluster, "off", second).await?;
     approve(&cluster, "off").await?;
     // No field tells this wait from the step that it is part of.
-    cluster.wait_for("etcdr", "off", MINUTE, |r| message(r).contains("waits for its turn")).await?;
+    cluster
+        .wait_for("etcdr", "off", MINUTE, |r| {
+            message(r).contains("waiting for the re-initialisation of another member")
+        })
+        .await?;
     cluster.kubectl(&["patch", "etcdr", "off", "--type=merge", "-p", r#"{"spec":{"cancel":true}}"#]).await?;
     let ended = cluster.wait_for("etcdr", "off", MINUTE, |r| is_condition(r, "Failed", "True")).await?;
     assert_message("member-cancelled-while-waiting", message(&ended));

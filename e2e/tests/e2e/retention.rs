@@ -186,7 +186,7 @@ async fn while_the_newest_run_failed_age_deletes_nothing_that_keep_last_keeps() 
         old.push(Archive::of(&cluster, &cluster.wait_complete(&own).await?));
     }
     old[0].wait_deleted(&cluster).await?;
-    for (kept, why) in [(&old[1], "the newest run failed: the last 2 stay"), (&old[2], "minimum healthy 1")] {
+    for (kept, why) in [(&old[1], "the newest run failed, so the last 2 are kept"), (&old[2], "minimum healthy 1")] {
         cluster.wait_until("etcdb", &kept.name, |b| expiry_reasons(b).contains(why)).await?;
     }
     cluster.apply(&run_of("aged-newest", now + SignedDuration::from_secs(1))).await?;
@@ -246,8 +246,7 @@ async fn after_a_restore_nothing_is_deleted_before_another_listing() -> Result<(
     ensure!(member["status"]["lastRestore"]["ref"] == "api-less-restore-0123456789abcdef", "{member:#}");
     first.wait_kept(&cluster).await?;
     cluster.apply(&manual_schedule(name, name, 1)).await?;
-    let is_held =
-        |b: &Value| expiry_reasons(b).contains("has not been listed as a whole since the cluster was restored");
+    let is_held = |b: &Value| expiry_reasons(b).contains("has not been fully listed since the cluster was restored");
     cluster.wait_until("etcdb", &first.name, is_held).await?;
     cluster.relist(name).await?;
     first.ensure_intact(&[])?;

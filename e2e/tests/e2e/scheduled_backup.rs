@@ -183,7 +183,7 @@ async fn the_command_line_lists_describes_and_verifies_a_backup() -> Result<()> 
     let (done, lifeboat) = backup_and_command_line(&cluster, "listed").await?;
     let id = text(&done, "/status/backupId");
     let (code, listed) = lifeboat.backup(&["list"]).await?;
-    ensure!(code == Some(0) && listed.contains(id) && listed.starts_with("BACKUP"), "{code:?} {listed}");
+    ensure!(code == Some(0) && listed.contains(id) && listed.starts_with("NAME"), "{code:?} {listed}");
     let (_, described) = lifeboat.backup(&["describe", id, "-o", "json"]).await?;
     let described: Value = serde_json::from_str(&described)?;
     ensure!(described["snapshot"]["revision"] == done["status"]["revision"], "{described:#}");

@@ -62,6 +62,9 @@ async fn without_an_operator_a_new_object_does_not_look_finished() -> Result<()>
     cluster.apply(&schedule("unseen", "@daily", "good")).await?;
     let unseen = cluster.object("etcdbs", "unseen").await?;
     ensure!(unseen["status"] == json!({"observedGeneration": -1}), "{unseen:#}");
-    ensure!(row("just created, operator down")?[1..4] == ["–", "–", &format!("{:?}", kstatus(&unseen))]);
+    ensure!(
+        row("The object was just created, and the operator is down")?[1..4]
+            == ["–", "–", &format!("{:?}", kstatus(&unseen))]
+    );
     cluster.shutdown().await
 }

@@ -152,7 +152,9 @@ async fn recover_pins_the_backup_before_it_tries_to_open_it() -> Result<()> {
     cluster.create_location(name).await?;
     cluster.back_up(name, name).await?;
     let admin = PluginUser::new(&cluster, cluster.bed.kubeconfig())?;
-    admin.lifeboat("recover pinfirst cm/a --identity no-such-file", 2, &["kubectl lifeboat unpin pinfirst"]).await?;
+    admin
+        .lifeboat("recover pinfirst cm/a --identity no-such-file", 2, &["kubectl lifeboat backup unpin pinfirst"])
+        .await?;
     cluster.wait_true("etcdb", name, "Pinned").await?;
     cluster.shutdown().await
 }
@@ -182,7 +184,7 @@ async fn diff_shows_what_is_asked_for_even_of_converted_kinds() -> Result<()> {
         ensure!(diff(what).await? == added, "{what}");
     }
     admin.lifeboat(&format!("diff {from} cm/never"), 1, &["ConfigMap shop/never"]).await?;
-    admin.lifeboat(&format!("diff {from} lease/a"), 2, &["Lease", "kubectl lifeboat open"]).await?;
+    admin.lifeboat(&format!("diff {from} lease/a"), 2, &["Lease", "kubectl lifeboat backup open"]).await?;
     Ok(())
 }
 

@@ -143,7 +143,8 @@ async fn the_plan_of_an_undo_on_a_node_does_not_suggest_reapply() -> Result<()> 
     let mut cluster = start_cluster("plan-undo", 1).await?;
     back_up_and_change_settings(&mut cluster).await?;
     restore_old(&mut cluster).await?;
-    let undo = "lifeboat restore undo --latest --location /var/lib/lifeboat/locations/bucket/location.yaml -o json";
+    let undo =
+        "lifeboat restore undo --latest --location /var/lib/lifeboat/locations/bucket/location.yaml --dry-run -o json";
     let node = &cluster.bed.nodes()[0];
     let plan = eventually("the plan", LIMIT, async || shell(node, undo).await?.done()?.json().map(Some)).await?;
     ensure!(plan["revertedSettings"].as_array().is_some_and(|settings| !settings.is_empty()), "{plan:#}");

@@ -29,10 +29,10 @@ async fn see_schedule(cluster: &TestCluster, location: &str, situation: &str, na
 async fn a_missing_bucket_stalls_the_location_its_schedule_and_its_backup() -> Result<()> {
     let (name, bucket) = ("nobucket", &["no-such-bucket"]);
     let cluster = location_with(name, "spec.s3.bucket", json!("no-such-bucket")).await?;
-    see(&cluster, "etcdbl", name, "location: no such bucket", bucket).await?;
-    see_schedule(&cluster, name, "schedule: location without a bucket", bucket).await?;
+    see(&cluster, "etcdbl", name, "The bucket does not exist", bucket).await?;
+    see_schedule(&cluster, name, "The location's bucket does not exist", bucket).await?;
     cluster.apply(&backup(name, name)).await?;
-    see(&cluster, "etcdb", name, "backup: failed permanently", bucket).await?;
+    see(&cluster, "etcdb", name, "The backup failed permanently", bucket).await?;
     cluster.wait_event("BackupFailed", &[name, bucket[0]]).await?;
     ensure_names(&cluster.kubectl(&["describe", "etcdb", name]).await?, &["BackupFailed", bucket[0]])?;
     cluster.shutdown().await
@@ -45,8 +45,8 @@ async fn a_wrong_secret_key_stalls_the_location_and_its_schedule() -> Result<()>
     let mut objects = cluster.s3_objects(name, name);
     objects.secret_key = "wrong";
     cluster.apply(&objects.all()).await?;
-    see(&cluster, "etcdbl", name, "location: wrong secret key", answer).await?;
-    see_schedule(&cluster, name, "schedule: location with a wrong secret key", answer).await?;
+    see(&cluster, "etcdbl", name, "The secret access key is wrong", answer).await?;
+    see_schedule(&cluster, name, "The location's secret access key is wrong", answer).await?;
     cluster.shutdown().await
 }
 
@@ -57,7 +57,8 @@ async fn a_certificate_of_an_unknown_ca_stalls_the_location() -> Result<()> {
     let mut objects = cluster.s3_objects(name, name).all();
     objects["items"][2]["spec"]["s3"].as_object_mut().unwrap().remove("caBundleRef");
     cluster.apply(&objects).await?;
-    see(&cluster, "etcdbl", name, "location: certificate of an unknown CA", &["certificate", "caBundleRef"]).await?;
+    see(&cluster, "etcdbl", name, "The store's certificate is from an unknown CA", &["certificate", "caBundleRef"])
+        .await?;
     cluster.shutdown().await
 }
 
@@ -68,11 +69,11 @@ async fn a_missing_secret_stalls_the_location_after_a_minute_until_it_is_added()
     let objects = cluster.s3_objects(name, name);
     cluster.apply(&objects.ca()).await?;
     cluster.apply(&objects.location()).await?;
-    see(&cluster, "etcdbl", name, "location: Secret missing, first minute", &["Secret", name]).await?;
-    see(&cluster, "etcdbl", name, "location: Secret missing, later", &["Secret", name]).await?;
-    see_schedule(&cluster, name, "schedule: location without its Secret", &["Secret"]).await?;
+    see(&cluster, "etcdbl", name, "The Secret is missing (first minute)", &["Secret", name]).await?;
+    see(&cluster, "etcdbl", name, "The Secret is missing (after a minute)", &["Secret", name]).await?;
+    see_schedule(&cluster, name, "The location's Secret is missing", &["Secret"]).await?;
     cluster.apply(&objects.secret()).await?;
-    see(&cluster, "etcdbl", name, "location: Secret added", &[]).await?;
+    see(&cluster, "etcdbl", name, "The missing Secret was created", &[]).await?;
     cluster.shutdown().await
 }
 
@@ -81,8 +82,8 @@ async fn an_unreachable_store_keeps_the_location_and_its_schedule_in_progress() 
     let name = "unreachable";
     // In the node's own network namespace.
     let cluster = location_with(name, "spec.s3.endpoint", json!("https://127.0.0.1:9")).await?;
-    see(&cluster, "etcdbl", name, "location: unreachable", &["127.0.0.1:9"]).await?;
-    see_schedule(&cluster, name, "schedule on an unreachable location", &[]).await?;
+    see(&cluster, "etcdbl", name, "The store is unreachable", &["127.0.0.1:9"]).await?;
+    see_schedule(&cluster, name, "The location is unreachable", &[]).await?;
     cluster.shutdown().await
 }
 
@@ -91,7 +92,7 @@ async fn object_lock_on_a_bucket_without_it_stalls_the_location() -> Result<()> 
     let name = "nolock";
     let cluster = location_with(name, "spec.s3.objectLock", json!({"mode": "Governance", "days": 1})).await?;
     let seen =
-        see(&cluster, "etcdbl", name, "location with objectLock, bucket without", &["spec.s3.objectLock"]).await?;
+        see(&cluster, "etcdbl", name, "The bucket does not have object lock enabled", &["spec.s3.objectLock"]).await?;
     assert_message("bucket_without_object_lock", message(&seen, "Ready"));
     cluster.shutdown().await
 }
@@ -100,7 +101,7 @@ async fn object_lock_on_a_bucket_without_it_stalls_the_location() -> Result<()> 
 async fn skipping_tls_verification_is_not_supported() -> Result<()> {
     let name = "insecure";
     let cluster = location_with(name, "spec.s3.insecureSkipTLSVerify", json!(true)).await?;
-    see(&cluster, "etcdbl", name, "location with insecureSkipTLSVerify", &["insecureSkipTLSVerify"]).await?;
+    see(&cluster, "etcdbl", name, "`insecureSkipTLSVerify` is set", &["insecureSkipTLSVerify"]).await?;
     cluster.shutdown().await
 }
 
@@ -109,13 +110,13 @@ async fn a_location_of_other_hosts_is_not_written_to_until_it_is_taken_over() ->
     let (name, names) = ("theirs", &["01234567", "etcd.lifeboat.dev/take-over"]);
     let cluster = Plain.attach(name).await?;
     let prefix = cluster.create_location_of_other_hosts(name).await?;
-    see(&cluster, "etcdbl", name, "location: archives of other hosts", names).await?;
-    see_schedule(&cluster, name, "schedule on a location of other hosts", names).await?;
+    see(&cluster, "etcdbl", name, "The backups belong to other nodes", names).await?;
+    see_schedule(&cluster, name, "The schedule's location belongs to other nodes", names).await?;
     cluster.apply(&backup(name, name)).await?;
-    see(&cluster, "etcdb", name, "backup to a location of other hosts", names).await?;
+    see(&cluster, "etcdb", name, "The backup's location belongs to other nodes", names).await?;
     ensure!(file_names(&prefix) == ["owner.json"], "something was written beside owner.json");
     cluster.annotate("etcdbl", name, "take-over", Some(&cluster.cluster_uid().await?)).await?;
-    see(&cluster, "etcdbl", name, "location: taken over, annotation still there", &names[1..]).await?;
+    see(&cluster, "etcdbl", name, "The take-over succeeded, and its annotation is still set", &names[1..]).await?;
     cluster.shutdown().await
 }
 
@@ -124,7 +125,7 @@ async fn an_unknown_mount_stalls_the_location() -> Result<()> {
     let name = "nomount";
     let cluster = Plain.attach(name).await?;
     cluster.apply(&own_directory(name, "usb")).await?;
-    see(&cluster, "etcdbl", name, "location: no such mount", &["usb", SHARED, "agent.directories"]).await?;
+    see(&cluster, "etcdbl", name, "The mount does not exist", &["usb", SHARED, "agent.directories"]).await?;
     cluster.shutdown().await
 }
 
@@ -134,7 +135,7 @@ async fn a_recipient_that_is_no_key_is_named() -> Result<()> {
     let cluster = Plain.attach(name).await?;
     cluster.apply(&with(own_directory(name, SHARED), "spec.encryption.recipients", json!(["age1qqqq"]))).await?;
     let names = ["recipients[0]", "age-keygen"];
-    see(&cluster, "etcdbl", name, "location: recipient that is no key, first minute", &names).await?;
+    see(&cluster, "etcdbl", name, "A recipient is invalid (first minute)", &names).await?;
     cluster.shutdown().await
 }
 
@@ -143,7 +144,7 @@ async fn a_directory_that_differs_between_nodes_stalls_the_location() -> Result<
     let name = "scattered";
     let cluster = Plain.attach(name).await?;
     cluster.apply(&own_directory(name, OWN)).await?;
-    let seen = see(&cluster, "etcdbl", name, "location: another directory on each master", &[]).await?;
+    let seen = see(&cluster, "etcdbl", name, "The nodes do not share the directory", &[]).await?;
     let nodes = cluster.node_names();
     ensure!(nodes.iter().filter(|node| message(&seen, "Ready").contains(*node)).count() >= 2, "{seen:#}");
     ensure_names(message(&seen, "Ready"), &["agent.directories"])?;
@@ -155,7 +156,7 @@ async fn a_shared_directory_takes_backups() -> Result<()> {
     let name = "shelf";
     let cluster = Plain.attach(name).await?;
     cluster.apply(&own_directory(name, SHARED)).await?;
-    see(&cluster, "etcdbl", name, "location: directory", &[]).await?;
+    see(&cluster, "etcdbl", name, "All nodes share the directory", &[]).await?;
     let place = cluster.place_of(&cluster.back_up(name, name).await?);
     let manifest: Value = serde_json::from_slice(&std::fs::read(place.join("manifest.json"))?)?;
     let size = std::fs::metadata(place.join(text(&manifest, "/payload/data")))?.len();
