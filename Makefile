@@ -15,29 +15,29 @@ endif
 images release-programs cluster-test rebuild-test upgrade-test: export LIFEBOAT_BIN_DIR = $(abspath $(DIST))
 
 .PHONY: help
-help: ## what there is
-	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sort | awk -F ':.*## ' '{printf "  make %-12s %s\n", $$1, $$2}'
+help: ## lists these targets
+	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sort | awk -F ':.*## ' '{printf "  make %-18s %s\n", $$1, $$2}'
 
 .PHONY: deps
-deps: ## system packages that build and tests need (Debian 12, root)
+deps: ## installs the system packages for building and testing (Debian 12, as root)
 	@hack/install-deps.sh
 
 .PHONY: tools
-tools: deps ## the real components (kube-apiserver, etcd 3.5/3.6/3.7, versitygw, helm …), built once
+tools: deps ## builds the components that tests use (kube-apiserver, etcd 3.5/3.6/3.7, versitygw, Helm …), once
 	@hack/build-tools.sh
 
 .PHONY: gen
-gen: ## writes the generated files (CRDs, reference tables, the charts' schemas and READMEs), and what repeats Cargo.toml
+gen: ## writes the generated files: CRDs, reference pages, the charts' schemas and READMEs, and values copied from Cargo.toml
 	@cargo build -q --workspace --all-targets
 	@target/debug/crdgen charts/lifeboat/templates/crds docs/reference
 	@LIFEBOAT_WRITE_SCHEMA=1 cargo test -q --workspace --bin lifeboat schema_tests
-	@LIFEBOAT_WRITE_REFERENCE=1 cargo test -q --workspace --bin kubectl-lifeboat reference
+	@LIFEBOAT_WRITE_REFERENCE=1 cargo test -q --workspace --bin lifeboat --bin kubectl-lifeboat reference_tests::
 	@hack/project.sh --write
 	@hack/build-tools.sh helm
 	@hack/charts.sh --write
 
 .PHONY: check
-check: deps ## formatting and lints
+check: deps ## checks formatting, lints and vocabulary
 	cargo fmt --all -- --check
 	cargo clippy --workspace --all-targets --locked -- -D warnings
 	@hack/lint-scripts.sh
@@ -50,11 +50,11 @@ check-plugin: ## type-checks the plugin for macOS and Windows
 	done
 
 .PHONY: unit
-unit: ## unit and component tests
+unit: ## runs unit and component tests
 	@hack/test.sh quick unit
 
 .PHONY: model
-model: deps ## the restore protocol explored beyond the default bounds (about 40 minutes of two cores, 1 GiB; docs/restore-protocol.md)
+model: deps ## model-checks the restore protocol with larger bounds (about 40 minutes on two cores, 1 GiB; docs/restore-protocol.md)
 	nice -n 10 hack/nextest.sh run --test beyond --run-ignored only --no-capture
 
 .PHONY: fuzz
@@ -67,11 +67,11 @@ dist bench: export LIFEBOAT_GIT_COMMIT := $(shell git rev-parse --short=12 HEAD 
 DIST_PACKAGES := lifeboat-operator lifeboat-agent lifeboat-plugin
 
 .PHONY: dist
-dist: deps ## static binaries, with the commit in their version
+dist: deps ## builds static binaries, with the commit in their version
 	RUSTFLAGS="-C target-feature=+crt-static" hack/cross.sh $(TARGET) build --profile $(PROFILE) --locked $(addprefix -p ,$(DIST_PACKAGES))
 
 .PHONY: images
-images: dist ## the two images as reproducible archives in target/images
+images: dist ## builds the two images as reproducible archives in target/images
 	@LIFEBOAT_TARGET=$(TARGET) hack/release.sh images
 
 .PHONY: release-programs
@@ -79,11 +79,11 @@ release-programs: dist
 	@LIFEBOAT_TARGET=$(TARGET) hack/release.sh programs
 
 .PHONY: release
-release: release-programs ## the files of a release, in target/dist: images and programs for machines like this one, charts, install.yaml, list of parts, checksums
+release: release-programs ## builds a release for this architecture in target/dist: images, binaries, charts, install.yaml, bill of materials, checksums
 	@hack/release.sh manifests
 
 .PHONY: release-test
-release-test: tools release ## installs from the files of `make release`, through a registry and on real masters, and backs up with them
+release-test: tools release ## installs the files of `make release` through a registry and on kubeadm nodes, and takes a backup
 	@hack/build-tools.sh crane
 	cargo build --workspace --all-targets --locked
 	@hack/release-test.sh
@@ -92,94 +92,94 @@ release-test: tools release ## installs from the files of `make release`, throug
 	done
 
 .PHONY: cargo-install-test
-cargo-install-test: tools ## `cargo install --git` of the last commit; what it installs backs up and recovers a namespace
+cargo-install-test: tools ## installs the last commit with `cargo install --git`, takes a backup and recovers a namespace
 	cargo install --locked --git file://$(CURDIR) --profile $(PROFILE) --target-dir target/installing --root target/installed --force $(DIST_PACKAGES)
 	LIFEBOAT_BIN_DIR=$(abspath target/installed/bin) hack/scenario.sh scheduled_backup:: recover_namespace::
 
 .PHONY: arm64-test
-arm64-test: tools ## builds programs and images for arm64, and backs up with them under emulation
+arm64-test: tools ## builds binaries and images for arm64, and takes a backup with them under emulation
 	$(MAKE) release-programs TARGET=aarch64-unknown-linux-gnu
 	@hack/arm64-test.sh
 
 .PHONY: publish
-publish: release-programs ## images and charts into a registry of yours: REGISTRY=registry.internal/lifeboat
+publish: release-programs ## pushes images and charts to your registry: REGISTRY=registry.internal/lifeboat
 	@hack/release.sh charts
 	@LIFEBOAT_REGISTRY=$(REGISTRY) hack/release.sh publish
 
 .PHONY: test
-test: ## lints, unit tests, and one real run of each thing that users rely on; SUITES="unit …" runs some
+test: ## runs lints, unit tests, and one real run of each main feature; SUITES="unit …" selects suites
 	@hack/test.sh quick $(SUITES)
 
 .PHONY: test-all
-test-all: ## all other suites, except those that have passed on this code; takes SUITES, SHARD=1/4 and KUBERNETES=1.32
+test-all: ## runs all other suites, except those that have passed on this code; takes SUITES, SHARD=1/4 and KUBERNETES=1.32
 	@hack/test.sh all $(if $(SHARD),--shard $(SHARD)) $(SUITES)
 
 .PHONY: test-status
-test-status: ## the commit on which each suite of test-all last passed
+test-status: ## shows the commit on which each suite of test-all last passed
 	@hack/test.sh status
 
 .PHONY: scenario
-scenario: tools ## the process-tier tests whose names contain NAME, on the development build
+scenario: tools ## runs the process-tier tests whose names contain NAME, on the development build
 	@$(if $(NAME),hack/scenario.sh $(NAME),$(error name a test or a module of e2e/tests/e2e: make scenario NAME=retention::))
 
 .PHONY: restore-matrix
-restore-matrix: ## restores with a fault at every step; writes docs/verification.md
+restore-matrix: ## tests restores with a fault at every step; writes docs/verification.md
 	@hack/test.sh all --again matrix
 	@hack/verification.sh page
 
 .PHONY: examples
-examples: tools ## install.yaml and each file of examples/ applied to a real API server
+examples: tools ## applies install.yaml and each file in examples/ to a real API server
 	cargo build --workspace --all-targets --locked
 	@hack/examples.sh
 
 .PHONY: argocd
-argocd: deps ## the health and the action that examples/gitops/argocd-cm.yaml gives Argo CD, run by Lua
+argocd: deps ## tests the health checks and the action in examples/gitops/argocd-cm.yaml with Lua
 	@hack/build-tools.sh helm
 	@hack/argocd.sh
 
 .PHONY: stores
-stores: tools ## MinIO, SeaweedFS, Garage, Ceph and the emulators of Azure and Google Cloud put to the conformance suite and to a backup; writes docs/reference/stores.md
+stores: tools ## tests MinIO, SeaweedFS, Garage, Ceph and the Azure and Google Cloud emulators; writes docs/reference/stores.md
 	@hack/stores.sh
 
 .PHONY: bench
-bench: tools dist ## Lifeboat beside the stock tools, medians of one run (about 50 minutes); BENCH_ARGS="--help" says more
+bench: tools dist ## compares Lifeboat with etcd's own tools (about 50 minutes); BENCH_ARGS="--help" lists the options
 	RUSTFLAGS="-C target-feature=+crt-static" cargo build -q --release --locked --target $(TARGET) \
 	  -p lifeboat-operator -p lifeboat-agent -p lifeboat-bench
 	LIFEBOAT_BIN_DIR=$(abspath $(DIST)) $(DIST)/lifeboat-bench $(BENCH_ARGS)
 
 .PHONY: demo
-demo: ## a real control plane with Lifeboat at work; left running
+demo: ## starts a real control plane with Lifeboat, and leaves it running
 	@hack/demo.sh up
 
 .PHONY: demo-down
-demo-down: ## ends the demo
+demo-down: ## stops the demo
 	@hack/demo.sh down
 
 .PHONY: dashboard
-dashboard: ## what each panel of the dashboard for Grafana would show of the demo that runs
+dashboard: ## shows the data of each Grafana panel for the running demo
 	@hack/dashboard.sh
 
 .PHONY: cluster-up
-cluster-up: tools images ## three masters that kubeadm set up, under systemd on this host (cluster tier; docs/testing.md)
+cluster-up: tools images ## starts three kubeadm control-plane nodes under systemd on this host (docs/testing.md)
 	@hack/cluster.sh up
 
 .PHONY: cluster-down
-cluster-down: ## ends the cluster and removes its disks
+cluster-down: ## stops the cluster and deletes its disks
 	@hack/cluster.sh down
 
 .PHONY: cluster-test
-cluster-test: tools images ## Lifeboat installed by Helm on a new cluster, and its journeys; JOURNEYS="backup …" runs some
+cluster-test: tools images ## installs Lifeboat with Helm on a new cluster, and runs the journeys; JOURNEYS="backup …" selects journeys
 	@hack/cluster.sh test $(JOURNEYS)
 
 .PHONY: rebuild-test
-rebuild-test: tools images ## all masters are lost, and `lifeboat rebuild` builds new ones: under old and new names, killed at every step, from files
+rebuild-test: tools images ## tests `lifeboat rebuild` after the loss of all control-plane nodes: old and new names, kills at every step, files
 	cargo build --workspace --all-targets --locked
 	@hack/cluster/rebuild-test.sh
 
 .PHONY: upgrade-test
-upgrade-test: tools images ## from the last release to today's programs on real masters: while a schedule runs, a restore, a member's re-initialisation
+upgrade-test: tools images ## tests upgrades from each release on kubeadm nodes, during a schedule, a restore and a member repair
 	@hack/cluster/upgrade-test.sh
 
 .PHONY: deny
-deny: ## licences and sources of dependencies
+deny: ## checks the licences and sources of dependencies
 	cargo deny --locked check licenses bans sources

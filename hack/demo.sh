@@ -18,7 +18,7 @@ down() {
     kill -TERM "$pid"
     for _ in $(seq 300); do [ -e "/proc/$pid" ] || break; sleep 0.1; done
     if [ -e "/proc/$pid" ]; then kill -KILL "$pid"; fi
-    echo "the demo has ended"
+    echo "the demo has stopped"
   else
     echo "no demo is running"
   fi
@@ -28,14 +28,14 @@ down() {
 say() { printf '\n[%s] %s\n' "$(date +%T)" "$*"; }
 
 up() {
-  [ "$(id -u)" = 0 ] || { echo "the demo makes network namespaces: run it as root" >&2; exit 1; }
-  if running; then echo "a demo is running already; end it with: make demo-down" >&2; exit 1; fi
+  [ "$(id -u)" = 0 ] || { echo "the demo creates network namespaces: run it as root" >&2; exit 1; }
+  if running; then echo "a demo is already running; stop it with: make demo-down" >&2; exit 1; fi
   rm -rf "$demo"
   local bin_dir log=$PWD/target/demo-components.log
   bin_dir=$(realpath --canonicalize-missing "${BIN_DIR:-target/debug}")
   export LIFEBOAT_TESTBED=$PWD/target/testbed
-  [ -x "$bin_dir/lifeboat-demo" ] || echo "The first time, this takes about ten minutes on two processors; afterwards, seconds."
-  command -v micromamba > /dev/null || echo "Without micromamba, Kubernetes and Helm are compiled once, which takes about a quarter of an hour more."
+  [ -x "$bin_dir/lifeboat-demo" ] || echo "The first start takes about ten minutes on two cores. Later starts take seconds."
+  command -v micromamba > /dev/null || echo "Without micromamba, Kubernetes and Helm are compiled once, which takes about 15 minutes more."
   hack/install-deps.sh
   mkdir -p target
   # Side by side: while one compiler downloads or links, the other has the processors.
@@ -62,7 +62,7 @@ up() {
     if [ "$lines" -gt "$shown" ]; then tail -n +$((shown + 1)) "$demo/log" | grep -E '^[a-z]' || true; shown=$lines; fi
     [ -e "$demo/ready" ] && break
     if ! running; then
-      echo "the demo ended early; the end of $demo/log:" >&2
+      echo "the demo exited during startup; the last lines of $demo/log:" >&2
       tail -40 "$demo/log" >&2
       exit 1
     fi
@@ -74,21 +74,19 @@ A control plane with three etcd members and an S3 server is running, and Lifeboa
 
   export KUBECONFIG=$demo/kubeconfig PATH=$LIFEBOAT_TESTBED/bin:$bin_dir:\$PATH
 
-  kubectl lifeboat status                        # is all well?
-  kubectl get etcdbs,etcdb,etcdbl,etcdm          # schedules, backups, locations, members
-  cat $demo/manifests/schedule.yaml              # what was applied
+  kubectl lifeboat status                        # checks that backups are healthy
+  kubectl lifeboat backup list
+  cat $demo/manifests/schedule.yaml              # the schedule that was applied
 
-Lose something, and bring it back:
+Delete a namespace, then restore the cluster from the last backup before the deletion:
 
   now=\$(date -u +%Y-%m-%dT%H:%M:%SZ); kubectl delete namespace shop
-  kubectl lifeboat restore plan back --from-schedule every-minute --not-after \$now    # an EtcdRestore: what comes back, what is lost
-  kubectl lifeboat restore approve back          # asks for the name, back
-  kubectl lifeboat restore watch back            # the API is away for some seconds
+  kubectl lifeboat restore create --at \$now      # shows the plan and asks; the API is down for a few seconds
   kubectl -n shop get configmaps
 
-To take back one namespace and nothing else: docs/how-to/one-object.md
+To recover one namespace without restoring the cluster, see docs/how-to/one-object.md.
 
-End it with: make demo-down
+To stop the demo: make demo-down
 TEXT
 }
 

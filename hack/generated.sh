@@ -16,6 +16,13 @@ diff -r "$tmp/crds" charts/lifeboat/templates/crds || current=no
 for page in "$tmp"/reference/*; do
   diff "$page" "docs/reference/$(basename "$page")" || current=no
 done
+# Each binary has a test that compares its reference page with its command line.
+for binary in lifeboat kubectl-lifeboat; do
+  env -u LIFEBOAT_WRITE_REFERENCE cargo test -q --workspace --locked --bin $binary reference_tests:: > "$tmp/log" 2>&1 &&
+    grep -q '^test result: ok\. [1-9]' "$tmp/log" && continue
+  cat "$tmp/log" >&2
+  current=no
+done
 if [ "$current" = no ]; then
   echo "generated files are out of date: run 'make gen' and commit" >&2
   exit 1

@@ -24,14 +24,32 @@ add() {
 
 # Rows of the same fault and outcome as one: when it happened, and how all ended.
 read -r -d '' TABLE << 'JQ' || true
-def outcome: {AllNew: "all are restored", AllOld: "all have their old data", Complete: "the member is back", Refused: "refused"}[.] // .;
+def outcome: {AllNew: "all nodes are restored", AllOld: "all nodes keep their old data", Complete: "the member is repaired", Refused: "refused"}[.] // .;
+# The labels of e2e/tests/e2e/restore_matrix in the terms of the manual.
+def reworded: {
+  "every answer of the store to writes is lost": "all of the store's responses to writes are lost",
+  "cancelled while another master's executor is dead": "cancelled while another node's executor is dead",
+  "a master never joins": "a node never joins",
+  "the manifest is of another backup, signed by a stranger": "the manifest belongs to another backup, and is signed by an unknown key",
+  "one master staged other data": "one node staged different data",
+  "the store is away for all": "no node can reach the store",
+  "the store is away for good, decided by hand": "the store is permanently lost; an administrator decides",
+  "one master is cut off from all": "one node is cut off from the network",
+  "the store is away for one master": "one node cannot reach the store",
+  "a master has no room for the new data": "a node has no disk space for the restored data",
+  "a step of one master always fails alike": "a step on one node always fails with the same error",
+  "a master's etcd and API server meet at [::1]": "a node's API server connects to etcd at [::1]",
+  "every master has a second etcd, for events": "every node has a second etcd, for events",
+  "every mark": "every progress marker",
+  "the order, then its slot; the command is repeated": "the restore request, then its slot; the command is repeated"
+}[.] // .;
 def names($when): map(select(.when == $when) | .name) | unique | join(", ");
 def moments: map(sub(" on master-[0-9]+$"; "") | gsub(" \\{[^}]*\\}"; "")
     | capture("^(?<when>Before|After|Recorded)\\((?<name>.*)\\)$") // {when: "", name: .})
   | [{name: (map(select(.when == "" and .name != "-") | .name) | unique | join("; "))}, {prefix: "before ", name: names("Before")}, {prefix: "after ", name: names("After")},
      {prefix: "after the entry ", name: names("Recorded")}]
   | map(select(.name != "") | "\(.prefix // "")\(.name)") | join("; ");
-[.rows[] | select(FILTER)] | sort_by(.journey) | reduce .[] as $row ([]; (map([.fault, .outcome, .asExpected]) | index([[$row.fault, $row.outcome, $row.asExpected]])) as $at
+[.rows[] | select(FILTER) | (.fault, .step) |= reworded] | sort_by(.journey) | reduce .[] as $row ([]; (map([.fault, .outcome, .asExpected]) | index([[$row.fault, $row.outcome, $row.asExpected]])) as $at
   | if $at then .[$at].steps += [$row.step] else . + [$row + {steps: [$row.step]}] end)
 | .[] | "| \(.fault) | \(.steps | moments) | \(.outcome | outcome)\(if .asExpected then "" else " (**not as expected**)" end) |"
 JQ
@@ -40,7 +58,7 @@ JQ
 part() {
   local table
   table=$(jq --raw-output "${TABLE/FILTER/$2}" "$rows")
-  printf '\n## %s\n\n| what goes wrong | when | outcome |\n|---|---|---|\n' "$1"
+  printf '\n## %s\n\n| Fault | When | Outcome |\n|---|---|---|\n' "$1"
   if [ -n "$table" ]; then echo "$table"; else awk -v heading="## $1" '/^## /{here = $0 == heading} here && /^\|/ && ++line > 2' "$page"; fi
 }
 
@@ -49,15 +67,17 @@ page() {
     cat <<'TEXT'
 # Verification
 
-What went wrong in restores of three masters, and how they ended. Every row was seen. The data of each master was checked,
-whatever Lifeboat reported. Steps and journal entries are those of the [restore protocol](restore-protocol.md).
+This page lists the faults that were injected into restores of three control-plane nodes, and the outcome of each. Every
+row comes from a test run that checked the data on each node, regardless of what Lifeboat reported. The
+[restore protocol](restore-protocol.md) explains the steps and journal entries.
 TEXT
-    part "On processes" '.journey | startswith("process/")'
-    part "On masters of kubeadm" '.journey | startswith("process/") | not'
+    part "In the process tier" '.journey | startswith("process/")'
+    part "On kubeadm nodes" '.journey | startswith("process/") | not'
     cat <<'TEXT'
 
-`make restore-matrix` writes the first table, with deadlines of 60 s: where the store stays away, masters that may go back do so
-after that time. `make cluster-test` writes the second. [Both are described here](testing.md).
+`make restore-matrix` produces the first table. It uses timeouts of 60 s: if the store remains unavailable, nodes that are
+still allowed to roll back do so after that time. `make cluster-test` produces the rows of the second table.
+[Testing](testing.md) describes both tiers.
 TEXT
   } > "$page.new"
   mv "$page.new" "$page"

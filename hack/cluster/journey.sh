@@ -23,12 +23,12 @@ eventually() {
   done
 }
 
-# refused WORDS COMMAND…: fails, in these words among others.
+# refused TEXT COMMAND…: the command fails, and prints this text, wherever its lines are wrapped.
 refused() {
   local words=$1 said
   shift
   if said=$("$@" 2>&1); then fail "not refused: $*: $said"; fi
-  grep -qF -- "$words" <<< "$said" || fail "refused in other words than \"$words\": $said"
+  [[ $(tr -s ' \n' ' ' <<< "$said") == *"$words"* ]] || fail "refused in other words than \"$words\": $said"
 }
 
 # run_parts BEFORE PART…: each of these functions after the command BEFORE, timed; ends with the totals.

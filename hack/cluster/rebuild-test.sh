@@ -64,12 +64,12 @@ refusals() {
   new_machine new-3
   bring master-0 store.yaml second.key
   refused "has a control plane" at master-0 "/opt/lifeboat/bin/lifeboat rebuild $from_store --approve"
-  refused "still answers at" at new-3 "$rebuild $from_store --approve"
+  refused "still responds at" at new-3 "$rebuild $from_store --approve"
   bring new-3 stranger.key
-  refused "give --identity with the private key" at new-3 "$rebuild --location store.yaml --identity stranger.key --approve"
-  refused "no etcd of this cluster answers" at new-3 "$rebuild $from_store --join $(address_of $worker) --approve"
-  refused "etcd has a member master-1" at new-3 "$rebuild $from_store --join $(address_of master-0) --node-name master-1 --approve"
-  refused "is the Node $worker already" at new-3 "$rebuild $from_store --join $(address_of master-0) --node-name $worker --approve"
+  refused "add --identity with the private key" at new-3 "$rebuild --location store.yaml --identity stranger.key --approve"
+  refused "no etcd member of this cluster responds" at new-3 "$rebuild $from_store --join $(address_of $worker) --approve"
+  refused "etcd already has a member master-1" at new-3 "$rebuild $from_store --join $(address_of master-0) --node-name master-1 --approve"
+  refused "is already registered as the Node $worker" at new-3 "$rebuild $from_store --join $(address_of master-0) --node-name $worker --approve"
   refused "is the name of a worker" at new-3 "$rebuild $from_store --node-name $worker --old-masters-gone --approve"
   at new-3 "$rebuild $from_store --old-masters-gone" > /dev/null || fail "--old-masters-gone does not lead to a plan"
   [ -z "$(within new-3 find /etc/kubernetes /var/lib/etcd /var/lib/lifeboat/rebuild -type f)" ] || fail "a refusal or a plan left files"
@@ -79,12 +79,12 @@ refusals() {
 # By the kit's own line. Killed after each step, before the journal has it; and in the middle of each.
 old_names() {
   local said line
-  line=$(printed "lifeboat rebuild" "$(cat "$kit/kit.txt")" | grep -vF -- --approve)
+  line=$(printed "lifeboat rebuild" "$(cat "$kit/kit.txt")" | grep -vF -- --yes)
   lose "${machines[@]}"
   for machine in "${machines[@]}"; do program=$killable new_machine "$machine"; done
   said=$(at master-0 "${line/KEYFILE/second.key} $unverified") || fail "no plan"
   [[ $said == *"Warning: the newest backup was taken only"* ]] || fail "no warning that this may be a drill: $said"
-  said=$(killed_throughout master-0 "$(printed --approve "$said")")
+  said=$(killed_throughout master-0 "$(printed --yes "$said")")
   [[ $said == *"five minutes"*"systemctl restart kubelet"*" --join "* ]] || fail "the workers do not come before the joins: $said"
   at $worker "$(printed systemctl "$said")"
   line=$(printed --join "$said")
@@ -92,7 +92,7 @@ old_names() {
   # Begun with one master, ended with another.
   ! at master-2 "echo StartKubelet > crash && LIFEBOAT_CRASH_FILE=crash $line" > /dev/null 2>&1 || fail "master-2 was not killed"
   said=$(at master-2 "${line/--join $(address_of master-0)/--join $(address_of master-1)}") || fail "master-2 does not join"
-  [[ $said == *"etcd at https://$(address_of master-1):"* ]] || fail "another --join is ignored: $said"
+  [[ $said == *"etcd cluster at https://$(address_of master-1):"* ]] || fail "another --join is ignored: $said"
   is_back "${machines[@]}"
   backs_up
   at master-0 "$rebuild $from_store --approve" | grep -- --join > /dev/null || fail "once more, it does not say the same"
@@ -116,11 +116,11 @@ new_names() {
   said=$(at new-3 "$rebuild $from_store --endpoint $endpoint --approve") || fail "no first master"
   [[ $said == *"static pods: done"*"] write the new endpoint"* ]] || fail "it was not killed as it moved the endpoint: $said"
   # The worker is still cut off, so its lease is old.
-  refused "give another --node-name" at new-4 "$rebuild $from_store --join $(address_of new-3) --node-name $worker"
+  refused "choose a different --node-name" at new-4 "$rebuild $from_store --join $(address_of new-3) --node-name $worker"
   at $worker "$(printed systemctl "$said")"
-  refused "meanwhile this cluster was rebuilt at $endpoint" at new-6 "$rebuild $from_store --approve"
+  refused "this cluster was rebuilt on another machine, at $endpoint" at new-6 "$rebuild $from_store --approve"
   lose new-6
-  refused "still answers at $endpoint" at new-4 "$rebuild $from_store --approve"
+  refused "still responds at $endpoint" at new-4 "$rebuild $from_store --approve"
   # kubeadm looks for the default route wherever it is given no address.
   remove_default_route new-5
   began=$SECONDS
@@ -184,7 +184,7 @@ released_program() {
   bring new-3 pki api
   refused "/etc/kubernetes/api/audit.yaml" at new-3 "$rebuild $from_store --pki pki"
   at new-3 "install -D -t /etc/kubernetes/api api/audit.yaml && sed 's/secret: \"..../secret: \"AAAA/' api/encryption.yaml > wrong.yaml"
-  refused "no such key, or a different one" at new-3 "$rebuild $from_store --pki pki --encryption-provider-config wrong.yaml"
+  refused "is missing or has a different value in the encryption configuration" at new-3 "$rebuild $from_store --pki pki --encryption-provider-config wrong.yaml"
   at new-3 "$rebuild $from_store --pki pki --encryption-provider-config wrong.yaml --allow-unreadable-data" > /dev/null ||
     fail "no plan with --allow-unreadable-data"
   at new-3 "$rebuild $from_store $from_files" > /dev/null || fail "no plan with --pki"

@@ -10,4 +10,4 @@ each find /var/lib/etcd -mindepth 1 -delete > /dev/null
 restore_all --perform
 start_all
 sees_past
-row "the data of all masters is wiped" "-" AllNew "$seconds"
+row "the data of all nodes is wiped" "-" AllNew "$seconds"

@@ -9,4 +9,4 @@ comes_to master-1 IntendQuiesced
 within master-1 /opt/lifeboat/bin/lifeboat restore cancel > /dev/null || fail "it cannot be called off"
 ended "$name" 240 RolledBack
 sees_present
-row "cancelled on one master" Quiesce AllOld
+row "cancelled on one node" Quiesce AllOld

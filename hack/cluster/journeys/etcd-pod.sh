@@ -31,7 +31,7 @@ on_each install
 began=$SECONDS
 within master-1 $lifeboat etcd reinitialize --wait --again > /dev/null || fail "the member did not come back: $(within master-1 cat /var/lib/etcd/command-result)"
 measured "one member anew from the others" "$((SECONDS - began)) s"
-row "one member is re-initialised by the supervisor" "-" Complete 0
+row "one member is repaired by the supervisor" "-" Complete 0
 
 fetch_backup
 stop_all
@@ -39,4 +39,4 @@ restore_all
 start_all
 on_each uninstall
 sees_past
-row "all masters are restored by the supervisor from a file" "-" AllNew "$seconds"
+row "all nodes are restored by the supervisor from a file" "-" AllNew "$seconds"

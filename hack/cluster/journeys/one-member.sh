@@ -23,4 +23,4 @@ eventually 30 "nothing to be left of it: $(left)" is_clean
 next=$(unique next)
 backup "$next"
 complete "$next" 120
-row "one member's data is destroyed; an EtcdRestore re-initialises it" "-" Complete 0
+row "one member's data is destroyed; an EtcdRestore repairs it" "-" Complete 0

@@ -17,9 +17,9 @@ as_agent() { "$testbed/bin/kubectl" --kubeconfig /dev/null --server "https://$(a
 as_agent patch etcdm master-0 --subresource status --type merge --patch '{"status": {"version": "0.0.0"}}' > /dev/null || fail "an agent may not write of its own member"
 refused "an agent may write only the EtcdMember of its own node" \
   as_agent patch etcdm master-1 --subresource status --type merge --patch '{"status": {"version": "0.0.0"}}'
-refused "conditions and observedGeneration of an EtcdMember are the operator's" \
+refused "conditions and observedGeneration of an EtcdMember may be written only by the operator" \
   as_agent patch etcdm master-0 --subresource status --type merge --patch '{"status": {"conditions": []}}'
-refused "an agent creates an EtcdBackup only as the record of an archive in the bucket" \
+refused "an agent may create an EtcdBackup only for a backup that it found in a location" \
   as_agent create --filename - <<< '{"apiVersion": "etcd.lifeboat.dev/v1alpha1", "kind": "EtcdBackup", "metadata": {"name": "no"}, "spec": {"locationRef": {"name": "store"}}}'
 # Whoever may edit, may not approve; whoever may only write restores, may name nothing in them.
 k create rolebinding editor --clusterrole lifeboat-edit --user editor > /dev/null

@@ -12,4 +12,4 @@ ended "$name" 240 RolledBack
 d get configmap "after-$name" > /dev/null || fail "the others have not the data that they had"
 "$here/machine.sh" start master-2
 sees_present
-row "the power of a master is cut, and stays away" Quiesce AllOld
+row "a node loses power, and stays off" Quiesce AllOld

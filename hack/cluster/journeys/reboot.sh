@@ -10,4 +10,4 @@ comes_to master-1 IntendServed
 "$here/machine.sh" start master-1
 ended "$name" 240 Restored
 sees_past
-row "a master reboots" "between Prepare and the decision" AllNew
+row "a node reboots" "between Prepare and the decision" AllNew

@@ -128,7 +128,7 @@ active_swap_is_refused() {
 rebuild_one_node() {
   local said
   said=$(at $new "$rebuild $from_store --approve") || fail "the rebuild failed: $said"
-  lists "$said" "$vip stays" "--name: $old -> $new" $config /etc/kubernetes/patches/etcd+merge.json --node-labels=rack=1 $binding \
+  lists "$said" "$vip is kept" "--name: $old -> $new" $config /etc/kubernetes/patches/etcd+merge.json --node-labels=rack=1 $binding \
     "scheduler.extraArgs.bind-address ($(address_of master-1))" "local proxy" "DaemonSet network/plugin" "check SystemVerification"
   [[ $said != *sidecar* ]] || fail "a webhook that blocks nothing is named: $said"
   way_out=$(printed validatingwebhookconfiguration "$said")

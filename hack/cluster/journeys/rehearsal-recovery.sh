@@ -21,7 +21,7 @@ k patch etcdrec/shop --type merge --patch "{\"spec\": {\"approval\": \"$(status 
 PAUSE=1 eventually 120 "the recovery" holds etcdrec/shop Complete
 [ "$(kubectl --namespace shop get secret payment --output 'jsonpath={.data.key}' | base64 --decode)" = hush ] || fail "the Secret is not back"
 
-is_counted() { [[ $(condition "etcdbs/$schedule" Rehearsed message) == *"the counts are those of the snapshot"* ]]; }
+is_counted() { [[ $(condition "etcdbs/$schedule" Rehearsed message) == *"the counts match the snapshot"* ]]; }
 PAUSE=1 eventually 180 "a rehearsal with counts" is_counted
 measured "rehearsed" "$(condition "etcdbs/$schedule" Rehearsed message)"
 

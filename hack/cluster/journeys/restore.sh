@@ -32,7 +32,7 @@ measured "silence of the API servers, seconds" "$(paste -sd, <<< "$silences")"
 k get configmap from-git > /dev/null || fail "the GitOps loop does not go on"
 is "etcdr/$name" .phase Restored || fail "applied again it is $(status "etcdr/$name" .phase)"
 [ "$(each sh -c 'grep -l IntendQuiesced $(ls -t /var/lib/etcd/lifeboat/*/journal | head -2)' | wc -l)" -le 9 ] || fail "it ran again"
-row "nothing; workloads, a watcher and a GitOps loop go on" "-" AllNew
+row "no fault; workloads, a watch and a GitOps loop keep running" "-" AllNew
 
 # Machines differ: the journey `outage`, run before this one, tells how long the same pods take here without a restore.
 plain=$(cat "$cluster/outage" 2> /dev/null || echo 40)

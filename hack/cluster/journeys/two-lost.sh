@@ -28,4 +28,4 @@ measured "three masters again" "$((SECONDS - approved)) s after the human began"
 # The static pods of those that were built anew are new, too.
 manifests_before=$(manifests)
 sees_past
-row "two of three masters are lost" "-" AllNew "$seconds"
+row "two of three nodes are lost" "-" AllNew "$seconds"
