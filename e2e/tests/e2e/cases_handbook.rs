@@ -78,6 +78,12 @@ fn filled(mut lines: Vec<String>, values: &[(&str, &str)]) -> Vec<String> {
     lines
 }
 
+/// Tests have no terminal, so `--yes` answers the question of the last command.
+fn confirmed(mut lines: Vec<String>) -> Vec<String> {
+    lines.last_mut().expect("a command").push_str(" --yes");
+    lines
+}
+
 /// The command that applies a block of YAML.
 fn applied(page: &str, mark: &str) -> Vec<String> {
     line(&format!("kubectl apply -f - <<'YAML'\n{}YAML", marked_text(page, mark)))

@@ -10,7 +10,7 @@ use lifeboat_e2e::wait::eventually;
 use serde_json::{Value, json};
 
 use super::administrator::{Administrator, testbed};
-use super::{LIMIT, filled, line, rows_with, see, see_quoted, text_at, with_etcdctl, word_after};
+use super::{LIMIT, confirmed, filled, line, rows_with, see, see_quoted, text_at, with_etcdctl, word_after};
 
 const ALL_LOST: &str = include_str!("../../../../docs/how-to/all-masters-lost.md");
 const COMPARE: &str = include_str!("../../../../docs/how-to/compare-members.md");
@@ -29,8 +29,15 @@ async fn a_schedule_makes_backups_that_can_be_found_again() -> Result<()> {
     let mut admin = Administrator::with_location(testbed("schedule", 1)?).await?;
     admin.run_schedule().await?;
     see(&admin.enter(commands(SCHEDULE, "pipeline")).await?, &["before-upgrade-", "condition met"])?;
+    admin.enter(commands(SCHEDULE, "named")).await?;
     let shown = admin.enter(commands(FIND_AGAIN, "records")).await?;
-    ensure!(rows_with(&shown, &["Complete"]) >= 4 && rows_with(&shown, &["S3", "True"]) == 1, "{shown}");
+    ensure!(rows_with(&shown, &["Content"]) >= 5 && rows_with(&shown, &["before-upgrade"]) == 1, "{shown}");
+    see(&shown, &["offsite"])?;
+    for (command, is_paused) in commands(SCHEDULE, "pause").iter().zip([true, false]) {
+        admin.enter(line(command)).await?;
+        let schedule = admin.cluster.get("etcdbs", "every-six-hours").await?.context("no schedule")?;
+        ensure!((schedule["spec"]["suspend"] == true) == is_paused, "{schedule:#}");
+    }
     admin.cluster.shutdown().await
 }
 
@@ -46,7 +53,7 @@ async fn backups_are_pinned_and_deleted_with_and_without_the_api() -> Result<()>
     admin.enter(filled(commands(RETENTION, "pin"), &pin)).await?;
 
     let doomed = admin.back_up("doomed", None).await?;
-    admin.enter(filled(commands(RETENTION, "delete"), &[("nightly-20261124000000", "doomed")])).await?;
+    admin.enter(confirmed(filled(commands(RETENTION, "delete"), &[("nightly-20261124000000", "doomed")]))).await?;
     eventually("the record to go", LIMIT, async || {
         anyhow::Ok(admin.cluster.get("etcdb", "doomed").await?.is_none().then_some(()))
     })
@@ -55,10 +62,9 @@ async fn backups_are_pinned_and_deleted_with_and_without_the_api() -> Result<()>
     ensure!(is_deleted(admin.cluster.place_of(&doomed)));
 
     let doomed = admin.back_up("doomed-too", None).await?;
-    let answered = format!("{} --yes", text_at(&doomed, "/status/backupId")?);
     let kept = text_at(&scheduled[1], "/status/backupId")?;
-    let ids = [("20261124-000000-5d3f2a10", kept), ("20261109-000000-01a2b3c4", &answered)];
-    let shown = admin.enter_on("master-0", filled(commands(RETENTION, "without an API"), &ids)).await?;
+    let ids = [("20261124-000000-5d3f2a10", kept), ("20261109-000000-01a2b3c4", text_at(&doomed, "/status/backupId")?)];
+    let shown = admin.enter_on("master-0", confirmed(filled(commands(RETENTION, "without an API"), &ids))).await?;
     see(&shown, &[text_at(&scheduled[2], "/status/backupId")?])?;
     ensure!(admin.cluster.place_of(&scheduled[1]).join("pin.json").exists());
     ensure!(is_deleted(admin.cluster.place_of(&doomed)));
@@ -176,7 +182,7 @@ async fn a_location_is_taken_over_from_other_nodes_and_from_a_drill() -> Result<
 
         let shown = admin.enter(commands(TAKE_OVER, "look")).await?;
         see(&shown, &[message])?;
-        let quoted = if is_drill { "rebuilt on other machines" } else { "these archives belong to the hosts" };
+        let quoted = if is_drill { "rebuilt on other machines" } else { "these backups belong to the hosts" };
         see_quoted(TAKE_OVER, &shown, quoted)?;
         let value = if is_drill { word_after(&shown, "take-over=")? } else { "$uid" };
         admin.enter(filled(commands(TAKE_OVER, "take over"), &[("$uid", value)])).await?;

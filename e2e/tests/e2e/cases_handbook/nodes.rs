@@ -4,14 +4,14 @@ use std::fs;
 
 use anyhow::{Context, Result, ensure};
 use lifeboat_e2e::cluster::BUCKET;
-use lifeboat_e2e::masters::{BuildKind, LIFEBOAT, TestMasters, kill_removed_pod};
+use lifeboat_e2e::masters::{BuildKind, LIFEBOAT, TestMasters};
 use lifeboat_e2e::pages::{commands, marked_text};
 use lifeboat_e2e::wait::eventually;
 use lifeboat_testbed::{TestbedNode, TestbedOptions};
 use serde_json::Value;
 
 use super::administrator::testbed;
-use super::{EXEC, LIMIT, Terminal, filled, line, rows_with, see, see_quoted, with_etcdctl, word_after};
+use super::{EXEC, LIMIT, Terminal, confirmed, filled, line, rows_with, see, see_quoted, with_etcdctl, word_after};
 
 const AFTER_A_RESTORE: &str = include_str!("../../../../docs/how-to/after-a-restore.md");
 const INSPECT: &str = include_str!("../../../../docs/how-to/inspect-a-file.md");
@@ -58,7 +58,8 @@ async fn a_node_is_validated_and_lists_the_backups_of_a_location() -> Result<()>
 async fn inspecting_a_file_shows_every_line_that_the_page_explains() -> Result<()> {
     let masters = start_with_location("inspect", 1).await?;
     let first = &masters.nodes()[0];
-    enter(&masters, first, line("lifeboat backup fetch latest --location offsite.yaml --file /root/etcd.db")).await?;
+    enter(&masters, first, line("lifeboat backup download latest --location offsite.yaml --file /root/etcd.db"))
+        .await?;
     let shown = enter(&masters, first, commands(INSPECT, "inspect")).await?;
     let named = INSPECT.lines().filter_map(|row| row.strip_prefix("| `")?.split(" | ").next());
     for name in named.flat_map(|cell| cell.split('`').step_by(2)).filter(|name| !["", "alarm"].contains(name)) {
@@ -67,17 +68,18 @@ async fn inspecting_a_file_shows_every_line_that_the_page_explains() -> Result<(
     masters.bed.shutdown().await
 }
 
-/// Steps 1 to 3, with more flags for `start`, and these masters joining.
+/// Steps 1 to 3, with more flags for the first node, and these nodes joining. No agent has saved the location.
 async fn restore_together(masters: &TestMasters, flags: &str, joining: &[TestbedNode]) -> Result<()> {
     let first = &masters.nodes()[0];
-    let start = |mark| line(&format!("{}{flags}", commands(ALL_MASTERS, mark)[0]));
+    let start = |mark| line(&format!("{} --location offsite.yaml{flags}", commands(ALL_MASTERS, mark)[0]));
     let plan = enter(masters, first, start("plan, one master")).await?;
     let sample = marked_text(ALL_MASTERS, "plan, one master");
     for label in sample.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next()).filter(|one| *one != "…")
     {
         ensure!(rows_with(&plan, &[label]) > 0, "no line {label:?} in: {plan}");
     }
-    let approve = filled(start("approve, one master"), &[("3f9a-0c71", word_after(&plan, "--approve ")?)]);
+    let (id, code) = (word_after(&plan, "restore approve ")?, word_after(&plan, "--code ")?);
+    let approve = filled(start("approve, one master"), &[("20261124-020304-1a2b3c4d", id), ("3f9a-0c71", code)]);
     let mut terminals = vec![Terminal::on_master(&masters.bed, first, &approve)?];
     let join = eventually("the command for the other masters", LIMIT, async || {
         let shown = terminals[0].shown()?;
@@ -86,8 +88,7 @@ async fn restore_together(masters: &TestMasters, flags: &str, joining: &[Testbed
     })
     .await?;
     for node in joining {
-        let join = filled(line(&join), &[("FILE", "offsite.yaml")]);
-        terminals.push(Terminal::on_master(&masters.bed, node, &join)?);
+        terminals.push(Terminal::on_master(&masters.bed, node, &line(&join))?);
     }
     for terminal in terminals {
         see_quoted(ALL_MASTERS, &terminal.ended(0).await?, "restored")?;
@@ -108,7 +109,8 @@ async fn all_nodes_are_restored_and_the_old_data_is_removed() -> Result<()> {
     let id = word_after(&shown, "/var/lib/etcd/lifeboat/")?.trim_end_matches("/old");
     let old = first.path(format!("/var/lib/etcd/lifeboat/{id}/old"));
     ensure!(old.exists(), "{shown}");
-    enter(&masters, first, filled(lines, &[("--restore ID", &format!("--restore {id}"))])).await?;
+    let name = shown.lines().find_map(|row| row.strip_prefix("restore ")?.split(':').next()).context("no restore")?;
+    enter(&masters, first, confirmed(filled(lines, &[("ID", name)]))).await?;
     ensure!(!old.exists());
     masters.bed.shutdown().await
 }
@@ -130,10 +132,34 @@ async fn a_node_that_missed_a_restore_is_held_and_joins_again() -> Result<()> {
     masters.run(away, &["restore", "guard", "run", "--once"]).await?.refused(&[])?;
     let _guard = masters.bed.spawn_in(Some(away), LIFEBOAT, &["restore", "guard", "run"], &[], "guard")?;
     away.power_on();
-    let status = masters.run(away, &["etcd", "status"]).await?.refused(&[])?;
-    see_quoted(AFTER_A_RESTORE, &(status.out + &status.err), "HELD by lifeboat-guard")?;
-    let rejoin = filled(commands(AFTER_A_RESTORE, "rejoin"), &[("OTHER-MASTER", &first.ip.to_string())]);
+    let advice = Terminal::on_master(&masters.bed, away, &line("lifeboat doctor"))?.ended(1).await?;
+    see_quoted(AFTER_A_RESTORE, &advice, "HELD by lifeboat-guard")?;
+    let rejoin = confirmed(filled(commands(AFTER_A_RESTORE, "rejoin"), &[("OTHER-NODE", &first.ip.to_string())]));
     see_quoted(AFTER_A_RESTORE, &enter(&masters, away, rejoin).await?, "Done")?;
+    masters.see_equal().await?;
+    masters.bed.shutdown().await
+}
+
+#[tokio::test]
+async fn a_file_is_restored_with_one_command_on_each_node() -> Result<()> {
+    let masters = TestMasters::start_on(testbed("file", 3)?, BuildKind::Release).await?;
+    let [first, second, third] = masters.nodes() else { unreachable!("three nodes") };
+    masters.create("before").await?;
+    masters.back_up_to_all("/root/etcd.db").await?;
+    masters.create("after").await?;
+    let started = enter(&masters, first, confirmed(commands(KUBEADM, "create, first node"))).await?;
+    see_quoted(KUBEADM, &started, "Still needed now")?;
+    let join = filled(commands(KUBEADM, "join, other nodes"), &[("file1…", word_after(&started, "--code ")?)]);
+    see(&started, &[&join[0]])?;
+    enter(&masters, second, join.clone()).await?;
+    see_quoted(KUBEADM, &enter(&masters, third, join).await?, "is complete on this node")?;
+    eventually("all nodes to finish", LIMIT, async || {
+        let is_busy = |node: &TestbedNode| node.path("/var/lib/lifeboat/file-restore/record.json").exists();
+        anyhow::Ok((!masters.nodes().iter().any(is_busy)).then_some(()))
+    })
+    .await?;
+    masters.bed.api_ready(LIMIT).await?;
+    ensure!(masters.created().await? == ["before"]);
     masters.see_equal().await?;
     masters.bed.shutdown().await
 }
@@ -146,21 +172,15 @@ async fn the_last_node_continues_alone() -> Result<()> {
     masters.create("just-made").await?;
     second.power_off().await?;
     third.power_off().await?;
-    for mark in ["save, last master", "stop, last master"] {
-        enter(&masters, last, commands(ALL_MASTERS, mark)).await?;
-    }
-    for pod in ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd"] {
-        kill_removed_pod(last, pod).await?;
-    }
-    let names = [("m1", second.name.as_str()), ("m2", &third.name)];
-    enter(&masters, last, filled(commands(ALL_MASTERS, "restore, last master"), &names)).await?;
-    enter(&masters, last, commands(ALL_MASTERS, "start etcd, last master")).await?;
-    eventually("etcd to be alive", LIMIT, async || {
-        let status = masters.run(last, &["etcd", "status"]).await?.done()?;
-        see_quoted(ALL_MASTERS, &status.out, "# etcd is alive").map(Some)
+    eventually("the doctor to advise a restore", LIMIT, async || {
+        let advice = Terminal::on_master(&masters.bed, last, &commands(ON_A_MASTER, "doctor"))?.ended(1).await?;
+        see_quoted(ALL_MASTERS, &advice, "lifeboat restore create --file").map(Some)
     })
     .await?;
-    enter(&masters, last, commands(ALL_MASTERS, "start the rest, last master")).await?;
+    enter(&masters, last, commands(ALL_MASTERS, "save, last master")).await?;
+    let names = [("m1", second.name.as_str()), ("m2", &third.name)];
+    let restore = confirmed(filled(commands(ALL_MASTERS, "restore, last master"), &names));
+    see_quoted(ALL_MASTERS, &enter(&masters, last, restore).await?, "is complete on this node")?;
     masters.bed.api_ready(LIMIT).await?;
     see(&masters.created().await?.join(" "), &["just-made"])?;
     masters.bed.shutdown().await

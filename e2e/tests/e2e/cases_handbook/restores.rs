@@ -8,7 +8,9 @@ use lifeboat_e2e::wait::eventually;
 use lifeboat_testbed::TestbedOptions;
 
 use super::administrator::{Administrator, testbed};
-use super::{EXEC, LIMIT, filled, line, rows_with, see, see_quoted, text_at, with_etcdctl, word_after};
+use super::{
+    EXEC, LIMIT, Terminal, confirmed, filled, line, rows_with, see, see_quoted, text_at, with_etcdctl, word_after,
+};
 
 const README: &str = include_str!("../../../../README.md");
 const TUTORIAL: &str = include_str!("../../../../docs/tutorial.md");
@@ -45,14 +47,17 @@ async fn the_tutorial_restores_a_deleted_namespace() -> Result<()> {
     let shown = admin.enter(commands(TUTORIAL, "look")).await?;
     let is_ready_member = |row: &&str| row.starts_with("etcdmember") && rows_with(row, &["True"]) == 1;
     ensure!(shown.lines().filter(is_ready_member).count() == 3 && rows_with(&shown, &["orders"]) == 1, "{shown}");
-    admin.enter(commands(TUTORIAL, "back up")).await?;
-    let shown = admin.enter(line("kubectl get etcdb")).await?;
+    let shown = admin.enter(commands(TUTORIAL, "back up")).await?;
     ensure!(rows_with(&shown, &["VERIFIED"]) == 1 && rows_with(&shown, &["with-shop", "Content"]) == 1, "{shown}");
     let id = admin.enter(line("kubectl get etcdb with-shop -o jsonpath={.status.backupId}")).await?;
     admin.enter(commands(TUTORIAL, "lose")).await?;
     let plan = admin.enter(commands(TUTORIAL, "plan")).await?;
-    see(&plan, &["Changes:", "Resource:", "Deleted:", "Created:", "namespaces", "configmaps"])?;
-    admin.enter(commands(TUTORIAL, "approve")).await?;
+    for text in ["Objects that the restore will change:", "BROUGHT BACK", "namespaces", "configmaps"] {
+        see_quoted(TUTORIAL, &plan, text)?;
+    }
+    let approve = filled(commands(TUTORIAL, "approve"), &[("3f9a-0c71", word_after(&plan, "--code ")?)]);
+    see(&plan, &[&approve[0]])?;
+    see(&admin.enter(approve).await?, &["kubectl lifeboat restore undo shop-again"])?;
     admin.wait_restored("shop-again").await?;
 
     let [shop, later, restores] = &commands(TUTORIAL, "check")[..] else { panic!("three commands") };
@@ -79,7 +84,14 @@ async fn the_tutorial_breaks_a_member_and_repairs_it() -> Result<()> {
         anyhow::Ok((admin.cluster.node("master-1")?.pod_pid("etcd") != before).then_some(()))
     })
     .await?;
-    see_quoted(ONE_MEMBER, &admin.enter_on("master-1", commands(ONE_MEMBER, "damaged master")).await?, "Done")?;
+    // The other members may have to elect a leader first.
+    eventually("the doctor to advise a repair", LIMIT, async || {
+        let (bed, node) = (&admin.cluster.bed, admin.cluster.node("master-1")?);
+        let shown = Terminal::on_master(bed, node, &commands(ONE_MEMBER, "doctor"))?.ended(1).await?;
+        see_quoted(ONE_MEMBER, &shown, "Run: lifeboat member repair").map(Some)
+    })
+    .await?;
+    see_quoted(ONE_MEMBER, &admin.enter_on("master-1", confirmed(commands(ONE_MEMBER, "repair"))).await?, "Done")?;
     admin.cluster.wait_members_ready().await?;
     admin.cluster.shutdown().await
 }
