@@ -31,7 +31,7 @@ gen: ## writes the generated files: CRDs, reference pages, the charts' schemas a
 	@cargo build -q --workspace --all-targets
 	@target/debug/crdgen charts/lifeboat/templates/crds docs/reference
 	@LIFEBOAT_WRITE_SCHEMA=1 cargo test -q --workspace --bin lifeboat schema_tests
-	@LIFEBOAT_WRITE_REFERENCE=1 cargo test -q --workspace --bin lifeboat --bin kubectl-lifeboat reference_tests::
+	@LIFEBOAT_WRITE_REFERENCE=1 cargo test -q --workspace --bin lifeboat --bin kubectl-lifeboat the_reference_page
 	@hack/project.sh --write
 	@hack/build-tools.sh helm
 	@hack/charts.sh --write

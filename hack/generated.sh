@@ -18,7 +18,7 @@ for page in "$tmp"/reference/*; do
 done
 # Each binary has a test that compares its reference page with its command line.
 for binary in lifeboat kubectl-lifeboat; do
-  env -u LIFEBOAT_WRITE_REFERENCE cargo test -q --workspace --locked --bin $binary reference_tests:: > "$tmp/log" 2>&1 &&
+  env -u LIFEBOAT_WRITE_REFERENCE cargo test -q --workspace --locked --bin $binary the_reference_page > "$tmp/log" 2>&1 &&
     grep -q '^test result: ok\. [1-9]' "$tmp/log" && continue
   cat "$tmp/log" >&2
   current=no

@@ -31,13 +31,7 @@ pub fn parse_released_commands(program: &str, parse: impl Fn(Vec<OsString>) -> R
     let lines = include_str!("../data/released/command-lines.txt").lines();
     let lines: Vec<&str> = lines.filter_map(|line| line.strip_prefix(program)?.strip_prefix(' ')).collect();
     for line in &lines {
-        // Every second part is in quotes, and is one word.
-        let parts = line.split('\'').enumerate();
-        let words = parts.flat_map(|(index, part)| match index % 2 {
-            0 => part.split_whitespace().collect(),
-            _ => vec![part],
-        });
-        let parsed = parse(std::iter::once(program).chain(words).map(OsString::from).collect());
+        let parsed = parse(std::iter::once(program).chain(split_words(line)).map(OsString::from).collect());
         assert!(parsed.is_ok(), "{program} {line}\n{parsed:?}");
     }
     lines.len()
@@ -49,9 +43,16 @@ fn is_about_placeholder(error: &clap::Error) -> bool {
     !value.is_empty() && value.chars().all(|letter| letter.is_ascii_uppercase() || letter == '-')
 }
 
-/// The words between `program` at a prompt and a comment, pipe or redirection. Quoted blanks are not understood.
+/// The words between `program` at a prompt and a comment, pipe or redirection.
 fn arguments_of<'l>(line: &'l str, program: &str) -> Option<Vec<&'l str>> {
     let rest = line.trim_start().strip_prefix(['$', '#'])?.trim_start().strip_prefix(program)?.strip_prefix(' ')?;
-    let words = rest.split_whitespace().take_while(|word| !word.starts_with(['#', '|', '>', '<', '&']));
-    Some(words.map(|word| word.trim_matches(['\'', '"'])).collect())
+    Some(split_words(rest).take_while(|word| !word.starts_with(['#', '|', '>', '<', '&'])).collect())
+}
+
+/// Splits at blanks, except within quotes.
+fn split_words(line: &str) -> impl Iterator<Item = &str> {
+    line.split(['\'', '"']).enumerate().flat_map(|(index, part)| match index % 2 {
+        0 => part.split_whitespace().collect(),
+        _ => vec![part],
+    })
 }

@@ -46,32 +46,32 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: 'Where backups are stored: an S3, Azure or Google bucket, or a directory mounted on every master. An agent probes it regularly.'
+        description: 'Where backups are stored: an S3, Azure or Google Cloud bucket, or a directory that is mounted on every control-plane node. An agent regularly checks that the location is available.'
         properties:
           spec:
             description: |-
-              Where archives go: a bucket of an S3 store, of Azure or of Google, or a directory mounted on every master. Probed by
-              an agent.
+              Where backups are stored: an S3, Azure or Google Cloud bucket, or a directory that is mounted on every control-plane
+              node.
             properties:
               accessMode:
                 default: ReadWrite
-                description: 'ReadOnly locations are listed and restored from, never written or pruned. Default: "ReadWrite".'
+                description: 'If ReadOnly, Lifeboat lists and restores the backups in this location, but never writes or deletes anything. Default: "ReadWrite".'
                 enum:
                 - ReadWrite
                 - ReadOnly
                 type: string
               azure:
-                description: A container of Azure Blob Storage.
+                description: A container in Azure Blob Storage.
                 properties:
                   accessTier:
-                    description: Access tier of what is written; without it that of the account.
+                    description: Access tier of the blobs that Lifeboat writes. Defaults to the account's access tier.
                     enum:
                     - Hot
                     - Cool
                     - Cold
                     type: string
                   account:
-                    description: The storage account. Not needed where the Secret names it.
+                    description: Name of the storage account. Not required if the Secret specifies it.
                     maxLength: 24
                     minLength: 3
                     pattern: ^[a-z0-9]+$
@@ -80,7 +80,7 @@ spec:
                     description: ConfigMap with the PEM certificates of the store's CA.
                     properties:
                       key:
-                        description: Key within it.
+                        description: Key in the ConfigMap or Secret.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -94,24 +94,24 @@ spec:
                     - name
                     type: object
                   cloud:
-                    description: Which cloud of Microsoft; without it the public one.
+                    description: The Azure cloud environment. Defaults to the public cloud.
                     enum:
                     - AzurePublicCloud
                     - AzureUSGovernmentCloud
                     - AzureChinaCloud
                     type: string
                   container:
-                    description: Name of the container; it must exist.
+                    description: Name of the container. The container must already exist.
                     maxLength: 63
                     minLength: 3
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                     type: string
                   credentialsSecretRef:
                     description: |-
-                      Secret with one of AZURE_STORAGE_KEY, AZURE_STORAGE_SAS_TOKEN and AZURE_STORAGE_CONNECTION_STRING, or with
-                      AZURE_TENANT_ID, AZURE_CLIENT_ID and AZURE_CLIENT_SECRET of a service principal; Secrets made for Velero,
-                      CloudNativePG and others are read too. AZURE_CLIENT_ID alone names a managed identity. Without a Secret the
-                      workload identity of the agent applies, else the managed identity of the master.
+                      Secret with one of the keys AZURE_STORAGE_KEY, AZURE_STORAGE_SAS_TOKEN and AZURE_STORAGE_CONNECTION_STRING, or
+                      with the AZURE_TENANT_ID, AZURE_CLIENT_ID and AZURE_CLIENT_SECRET of a service principal. AZURE_CLIENT_ID alone
+                      selects a managed identity. Secrets in the formats of Velero, CloudNativePG and other tools also work. If unset,
+                      the agent uses its workload identity, or otherwise the managed identity of the control-plane node.
                     properties:
                       name:
                         description: Name of the object.
@@ -123,25 +123,25 @@ spec:
                     type: object
                   endpoint:
                     description: |-
-                      URL of the account's blob service, if it is not the default of its cloud (such as
-                      https://ACCOUNT.blob.core.windows.net): a custom domain, or an emulator such as
-                      http://azurite:10000/devstoreaccount1.
+                      URL of the account's blob service. Set it for a custom domain, or for an emulator such as
+                      http://azurite:10000/devstoreaccount1. Defaults to the standard URL of the cloud, such as
+                      https://ACCOUNT.blob.core.windows.net.
                     maxLength: 512
                     type: string
                     x-kubernetes-validations:
                     - message: endpoint must be a URL such as https://backups.example.org
                       rule: isURL(self) && (self.startsWith('https://') || self.startsWith('http://'))
                   objectLock:
-                    description: Lock every archive against deletion for a number of days (a version-level immutability policy).
+                    description: Lock every backup against deletion for a number of days, with a version-level immutability policy.
                     properties:
                       days:
-                        description: For how many days after it is written an archive is locked.
+                        description: Number of days for which a backup is locked after it is written.
                         format: int32
                         maximum: 36500.0
                         minimum: 1.0
                         type: integer
                       mode:
-                        description: 'Governance: users with the permission can lift the lock. Compliance: nobody can.'
+                        description: 'Governance: users with the required permission can remove the lock. Compliance: nobody can remove it.'
                         enum:
                         - Governance
                         - Compliance
@@ -151,45 +151,47 @@ spec:
                     - mode
                     type: object
                   prefix:
-                    description: Lifeboat stores everything below this prefix. Several clusters may share one.
+                    description: Lifeboat stores everything under this prefix. Several clusters can share the same prefix.
                     maxLength: 512
                     type: string
                     x-kubernetes-validations:
-                    - message: write the prefix without a slash at either end and without empty, '.' or '..' parts, such as clusters/prod
+                    - message: 'the prefix must not start or end with a slash, or contain empty, ''.'' or ''..'' segments; example: clusters/prod'
                       rule: '!self.startsWith(''/'') && !self.endsWith(''/'') && !self.contains(''//'') && !self.split(''/'').exists(s, s == ''..'' || s == ''.'')'
-                    - message: write the prefix without a blank at either end
+                    - message: the prefix must not start or end with whitespace
                       rule: '!self.matches(''^\\s|\\s$'')'
                 required:
                 - container
                 type: object
               directory:
-                description: A directory that the chart mounts on every master (hostPath or NFS, with the same content everywhere).
+                description: |-
+                  A directory that the chart mounts on every control-plane node (hostPath or NFS). It must have the same content
+                  on all nodes.
                 properties:
                   mount:
-                    description: Name of a mount from the chart's value `agent.directories`.
+                    description: Name of an entry in the chart value `agent.directories`.
                     maxLength: 63
                     minLength: 1
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                     type: string
                   subPath:
-                    description: Directory below the mount; created if absent.
+                    description: Subdirectory of the mount. It is created if it does not exist.
                     maxLength: 512
                     type: string
                     x-kubernetes-validations:
-                    - message: write the path relative to the mount, without '.' or '..' parts
+                    - message: the path must be relative to the mount, and must not contain '.' or '..' segments
                       rule: '!self.startsWith(''/'') && !self.split(''/'').exists(s, s == ''..'' || s == ''.'')'
-                    - message: write the path without a blank at either end
+                    - message: the path must not start or end with whitespace
                       rule: '!self.matches(''^\\s|\\s$'')'
                 required:
                 - mount
                 type: object
               encryption:
-                description: Encrypts archives before they leave the master.
+                description: Encrypts backups before they leave the control-plane node.
                 properties:
                   recipients:
                     description: |-
-                      age recipients, all of one kind (`age1…` or the post-quantum `age1pq1…`); the private keys never enter the
-                      cluster.
+                      The age recipients (public keys) for which backups are encrypted. All must be of the same type: `age1…`, or the
+                      post-quantum `age1pq1…`. The private keys stay outside the cluster.
                     items:
                       maxLength: 2048
                       minLength: 1
@@ -201,10 +203,10 @@ spec:
                 - recipients
                 type: object
               gcs:
-                description: A bucket of Google Cloud Storage.
+                description: A bucket in Google Cloud Storage.
                 properties:
                   bucket:
-                    description: Bucket name; it must exist.
+                    description: Name of the bucket. The bucket must already exist.
                     maxLength: 222
                     minLength: 3
                     pattern: ^[a-z0-9][-_.a-z0-9]*[a-z0-9]$
@@ -213,7 +215,7 @@ spec:
                     description: ConfigMap with the PEM certificates of the store's CA.
                     properties:
                       key:
-                        description: Key within it.
+                        description: Key in the ConfigMap or Secret.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -228,9 +230,9 @@ spec:
                     type: object
                   credentialsSecretRef:
                     description: |-
-                      Secret with the JSON of a service account, or of a workload identity federation, under any key. Without it the
-                      agent uses the file named by its GOOGLE_APPLICATION_CREDENTIALS, or else the service account of the master's
-                      machine.
+                      Secret with the JSON credentials of a service account or of a workload identity federation, under any key. If
+                      unset, the agent uses the file in its GOOGLE_APPLICATION_CREDENTIALS variable, or otherwise the service account
+                      of the control-plane node's VM.
                     properties:
                       name:
                         description: Name of the object.
@@ -242,24 +244,24 @@ spec:
                     type: object
                   endpoint:
                     description: |-
-                      URL of the service, if it is not https://storage.googleapis.com or that of the key's own cloud. With http:// no
-                      credentials are sent: that is for emulators.
+                      URL of the service. Defaults to https://storage.googleapis.com, or to the URL of the cloud that the key belongs
+                      to. With an http:// URL, which is intended for emulators, no credentials are sent.
                     maxLength: 512
                     type: string
                     x-kubernetes-validations:
                     - message: endpoint must be a URL such as https://storage.example.org
                       rule: isURL(self) && (self.startsWith('https://') || self.startsWith('http://'))
                   objectLock:
-                    description: Lock every archive against deletion for a number of days (object retention).
+                    description: Lock every backup against deletion for a number of days, with object retention.
                     properties:
                       days:
-                        description: For how many days after it is written an archive is locked.
+                        description: Number of days for which a backup is locked after it is written.
                         format: int32
                         maximum: 36500.0
                         minimum: 1.0
                         type: integer
                       mode:
-                        description: 'Governance: users with the permission can lift the lock. Compliance: nobody can.'
+                        description: 'Governance: users with the required permission can remove the lock. Compliance: nobody can remove it.'
                         enum:
                         - Governance
                         - Compliance
@@ -269,22 +271,22 @@ spec:
                     - mode
                     type: object
                   prefix:
-                    description: Lifeboat stores everything below this prefix. Several clusters may share one.
+                    description: Lifeboat stores everything under this prefix. Several clusters can share the same prefix.
                     maxLength: 512
                     type: string
                     x-kubernetes-validations:
-                    - message: write the prefix without a slash at either end and without empty, '.' or '..' parts, such as clusters/prod
+                    - message: 'the prefix must not start or end with a slash, or contain empty, ''.'' or ''..'' segments; example: clusters/prod'
                       rule: '!self.startsWith(''/'') && !self.endsWith(''/'') && !self.contains(''//'') && !self.split(''/'').exists(s, s == ''..'' || s == ''.'')'
-                    - message: write the prefix without a blank at either end
+                    - message: the prefix must not start or end with whitespace
                       rule: '!self.matches(''^\\s|\\s$'')'
                 required:
                 - bucket
                 type: object
               s3:
-                description: A bucket of an S3 store.
+                description: A bucket in AWS S3 or an S3-compatible store.
                 properties:
                   bucket:
-                    description: Bucket name; it must exist.
+                    description: Name of the bucket. The bucket must already exist.
                     maxLength: 255
                     minLength: 3
                     type: string
@@ -292,7 +294,7 @@ spec:
                     description: ConfigMap with the PEM certificates of the store's CA.
                     properties:
                       key:
-                        description: Key within it.
+                        description: Key in the ConfigMap or Secret.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -307,8 +309,8 @@ spec:
                     type: object
                   credentialsSecretRef:
                     description: |-
-                      Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, where used, AWS_SESSION_TOKEN. Without it the
-                      instance role or web identity of the agent applies.
+                      Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, optionally, AWS_SESSION_TOKEN. If unset, the
+                      agent uses its instance role or web identity.
                     properties:
                       name:
                         description: Name of the object.
@@ -319,7 +321,7 @@ spec:
                     - name
                     type: object
                   endpoint:
-                    description: URL of the store. Leave it out for AWS.
+                    description: URL of the store. Omit it for AWS.
                     maxLength: 512
                     type: string
                     x-kubernetes-validations:
@@ -330,19 +332,19 @@ spec:
                     description: 'Put the bucket in the URL''s path instead of the host name. Most stores other than AWS need this. Default: false.'
                     type: boolean
                   insecureSkipTLSVerify:
-                    description: Accepts any certificate of the store. For experiments only.
+                    description: Do not verify the store's TLS certificate. Use this only for testing.
                     type: boolean
                   objectLock:
-                    description: Lock every archive against deletion for a number of days.
+                    description: Lock every backup against deletion for a number of days.
                     properties:
                       days:
-                        description: For how many days after it is written an archive is locked.
+                        description: Number of days for which a backup is locked after it is written.
                         format: int32
                         maximum: 36500.0
                         minimum: 1.0
                         type: integer
                       mode:
-                        description: 'Governance: users with the permission can lift the lock. Compliance: nobody can.'
+                        description: 'Governance: users with the required permission can remove the lock. Compliance: nobody can remove it.'
                         enum:
                         - Governance
                         - Compliance
@@ -352,29 +354,29 @@ spec:
                     - mode
                     type: object
                   prefix:
-                    description: Lifeboat stores everything below this prefix. Several clusters may share one.
+                    description: Lifeboat stores everything under this prefix. Several clusters can share the same prefix.
                     maxLength: 512
                     type: string
                     x-kubernetes-validations:
-                    - message: write the prefix without a slash at either end and without empty, '.' or '..' parts, such as clusters/prod
+                    - message: 'the prefix must not start or end with a slash, or contain empty, ''.'' or ''..'' segments; example: clusters/prod'
                       rule: '!self.startsWith(''/'') && !self.endsWith(''/'') && !self.contains(''//'') && !self.split(''/'').exists(s, s == ''..'' || s == ''.'')'
-                    - message: write the prefix without a blank at either end
+                    - message: the prefix must not start or end with whitespace
                       rule: '!self.matches(''^\\s|\\s$'')'
                   region:
-                    description: Region; needed by AWS, ignored by most others.
+                    description: Region of the bucket. AWS requires it; most other stores ignore it.
                     maxLength: 64
                     minLength: 1
                     type: string
                   serverSideEncryption:
-                    description: Have the store encrypt the archives at rest, with its own keys or a KMS key.
+                    description: Have the store encrypt the backups at rest, with its own keys or a KMS key.
                     properties:
                       kmsKeyId:
-                        description: Key of the KMS; without it the store's default key.
+                        description: ID of the KMS key. If unset, the store uses its default key.
                         maxLength: 2048
                         minLength: 1
                         type: string
                       type:
-                        description: AES256 with the store's keys, or KMS.
+                        description: AES256 to use the store's own keys, or KMS.
                         enum:
                         - AES256
                         - KMS
@@ -383,10 +385,10 @@ spec:
                     - type
                     type: object
                     x-kubernetes-validations:
-                    - message: 'kmsKeyId needs type: KMS'
+                    - message: 'kmsKeyId requires type: KMS'
                       rule: self.type == 'KMS' || !has(self.kmsKeyId)
                   storageClass:
-                    description: Storage class of the archives, such as STANDARD_IA.
+                    description: Storage class of the backups, such as STANDARD_IA.
                     maxLength: 64
                     minLength: 1
                     type: string
@@ -400,23 +402,23 @@ spec:
           status:
             default:
               observedGeneration: -1
-            description: What is known of a location.
+            description: The observed state of a location.
             properties:
               assignment:
-                description: Which master's agent the operator has asked to probe or list the location.
+                description: The node whose agent the operator has assigned to probe or list the location.
                 properties:
                   attempt:
-                    description: Counts the assignments of this object, from 1.
+                    description: Sequence number of this assignment for the object, starting at 1.
                     format: int32
                     minimum: 0.0
                     type: integer
                   nodeName:
-                    description: The master whose agent is to do the task.
+                    description: The control-plane node whose agent must perform the task.
                     maxLength: 253
                     minLength: 1
                     type: string
                   task:
-                    description: The task that the agent is to do.
+                    description: The task that the agent must perform.
                     enum:
                     - Backup
                     - Import
@@ -431,7 +433,7 @@ spec:
                     - Recover
                     type: string
                   time:
-                    description: When it was assigned.
+                    description: When the task was assigned.
                     format: date-time
                     type: string
                 required:
@@ -442,22 +444,22 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               backups:
-                description: Number, size and age of this cluster's archives in the location.
+                description: Number, size and age of this cluster's backups in the location.
                 properties:
                   bytes:
-                    description: Bytes they take in the store.
+                    description: Total size of the backups in the store, in bytes.
                     format: int64
                     type: integer
                   count:
-                    description: Archives with a manifest.
+                    description: Number of backups that have a `manifest.json`.
                     format: int64
                     type: integer
                   newest:
-                    description: Time of the newest.
+                    description: Time of the newest backup.
                     format: date-time
                     type: string
                   oldest:
-                    description: Time of the oldest.
+                    description: Time of the oldest backup.
                     format: date-time
                     type: string
                 required:
@@ -465,17 +467,17 @@ spec:
                 - count
                 type: object
               catalog:
-                description: When the archives in the location were last listed, and what that found.
+                description: When the backups in the location were last listed, and the result.
                 properties:
                   error:
-                    description: Why the last listing failed, if it did.
+                    description: Why the last listing failed. Absent if it succeeded.
                     properties:
                       message:
                         description: What happened and what to do about it.
                         maxLength: 4096
                         type: string
                       reason:
-                        description: One of the closed list of reasons.
+                        description: A machine-readable reason. The conditions reference lists all values.
                         maxLength: 64
                         type: string
                     required:
@@ -483,37 +485,41 @@ spec:
                     - reason
                     type: object
                   fullPassTime:
-                    description: When the last full listing that left nothing to do was requested.
+                    description: Request time of the last full listing that left no work for a later listing.
                     format: date-time
                     type: string
                   note:
-                    description: 'Problems that the last full listing found: objects that belong to no backup, manifests that cannot be read.'
+                    description: |-
+                      Problems that the last full listing found: objects that do not belong to any backup, and unreadable
+                      `manifest.json` files.
                     maxLength: 2048
                     type: string
                   orphans:
-                    description: Objects that belong to no backup, as of the last full listing. They are never deleted.
+                    description: Number of objects that did not belong to any backup in the last full listing. Lifeboat never deletes them.
                     format: int64
                     type: integer
                   passId:
-                    description: Identity of the last listing.
+                    description: ID of the last listing.
                     maxLength: 64
                     type: string
                   time:
-                    description: When the last listing was asked for.
+                    description: When the last listing was requested.
                     format: date-time
                     type: string
                 required:
                 - passId
                 type: object
               clockSkewSeconds:
-                description: The store's clock minus the agent's, seconds.
+                description: The store's time minus the agent's time, in seconds.
                 format: int64
                 type: integer
               conditionalWrites:
-                description: Whether the store was proven to refuse creating an object that exists already.
+                description: |-
+                  Whether the store was verified to support conditional writes: it refuses to create an object that already
+                  exists.
                 type: boolean
               conditions:
-                description: Ready, Available, Writable, HeldAfterRestore.
+                description: Conditions of the types Ready, Available, Writable and HeldAfterRestore.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -554,15 +560,15 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               endpoint:
-                description: The S3 endpoint that the location last pointed to; empty for AWS.
+                description: The S3 endpoint that the location last used. Empty for AWS.
                 maxLength: 512
                 type: string
               endpointChangeTime:
-                description: 'When the endpoint last changed: older archives may still be in the previous store.'
+                description: When the endpoint last changed. Older backups may still be in the previous store.
                 format: date-time
                 type: string
               execution:
-                description: Progress and result of that task, written by the agent.
+                description: Progress and result of the assigned task, written by the agent.
                 properties:
                   attempt:
                     description: The assignment's attempt.
@@ -574,38 +580,40 @@ spec:
                     format: int64
                     type: integer
                   bytesTotal:
-                    description: Bytes expected.
+                    description: Total number of bytes expected.
                     format: int64
                     type: integer
                   heartbeatTime:
-                    description: When the agent last reported. Judged by how long this stays unchanged, never against another clock.
+                    description: |-
+                      When the agent last reported. The operator checks how long this value stays unchanged, and does not compare it
+                      with its own clock.
                     format: date-time
                     type: string
                   nodeName:
-                    description: The master whose agent reports.
+                    description: The control-plane node whose agent wrote this report.
                     maxLength: 253
                     minLength: 1
                     type: string
                   result:
-                    description: Present once the task is over.
+                    description: The result. Set once the task has finished.
                     properties:
                       backups:
-                        description: Number, size and age of this cluster's archives in the location.
+                        description: Number, size and age of this cluster's backups in the location.
                         properties:
                           bytes:
-                            description: Bytes they take in the store.
+                            description: Total size of the backups in the store, in bytes.
                             format: int64
                             type: integer
                           count:
-                            description: Archives with a manifest.
+                            description: Number of backups that have a `manifest.json`.
                             format: int64
                             type: integer
                           newest:
-                            description: Time of the newest.
+                            description: Time of the newest backup.
                             format: date-time
                             type: string
                           oldest:
-                            description: Time of the oldest.
+                            description: Time of the oldest backup.
                             format: date-time
                             type: string
                         required:
@@ -613,19 +621,19 @@ spec:
                         - count
                         type: object
                       catalog:
-                        description: What a listing found (Catalog).
+                        description: Result of a Catalog task, which lists the location.
                         properties:
                           corrupt:
-                            description: Backups whose archive differs from what was written.
+                            description: Backups whose files were modified after they were written.
                             items:
-                              description: An archive that is not as it should be.
+                              description: A backup whose files are damaged, unreadable or deleted.
                               properties:
                                 backupId:
-                                  description: The backupId of the backup concerned.
+                                  description: ID of the affected backup.
                                   maxLength: 64
                                   type: string
                                 message:
-                                  description: What is wrong with its archive, or who deleted it.
+                                  description: What is wrong with the backup's files, or who deleted them.
                                   maxLength: 1024
                                   type: string
                               required:
@@ -635,16 +643,16 @@ spec:
                             maxItems: 64
                             type: array
                           deleted:
-                            description: Backups whose archive was deleted from the command line, with who deleted it and when, from `expired.json`.
+                            description: Backups that were deleted from the command line, with who deleted them and when, from `expired.json`.
                             items:
-                              description: An archive that is not as it should be.
+                              description: A backup whose files are damaged, unreadable or deleted.
                               properties:
                                 backupId:
-                                  description: The backupId of the backup concerned.
+                                  description: ID of the affected backup.
                                   maxLength: 64
                                   type: string
                                 message:
-                                  description: What is wrong with its archive, or who deleted it.
+                                  description: What is wrong with the backup's files, or who deleted them.
                                   maxLength: 1024
                                   type: string
                               required:
@@ -654,63 +662,65 @@ spec:
                             maxItems: 64
                             type: array
                           hasMore:
-                            description: Whether work was left over, so that the next listing should follow at once.
+                            description: Whether work remains, so that the next listing should start immediately.
                             type: boolean
                           imported:
-                            description: EtcdBackups that were created for archives that had none.
+                            description: Number of EtcdBackups that were created for backups that did not have one.
                             format: int64
                             type: integer
                           isFull:
-                            description: True if everything was listed and compared; false if only what is newer than the previous listing.
+                            description: True if all backups were listed and compared. False if only those newer than the previous listing were.
                             type: boolean
                           missing:
-                            description: Backups whose archive is gone (backupIds).
+                            description: IDs of the backups whose files are missing.
                             items:
                               maxLength: 64
                               type: string
                             maxItems: 64
                             type: array
                           orphanExamples:
-                            description: The keys of some of those objects.
+                            description: The keys of some of the objects that do not belong to any backup.
                             items:
                               maxLength: 1024
                               type: string
                             maxItems: 8
                             type: array
                           orphans:
-                            description: Objects below `backups/` that belong to no backup and may not be deleted.
+                            description: Number of objects under `backups/` that do not belong to any backup. Lifeboat never deletes them.
                             format: int64
                             type: integer
                           passId:
-                            description: Identity of this listing.
+                            description: ID of this listing.
                             maxLength: 64
                             type: string
                           recovered:
-                            description: Backups that were reported as missing or corrupt, and whose archive is intact again (backupIds).
+                            description: IDs of the backups that were reported as missing or corrupt, and are now intact again.
                             items:
                               maxLength: 64
                               type: string
                             maxItems: 64
                             type: array
                           root:
-                            description: URL of the folder that holds the archives. An EtcdBackup whose archive is outside it belongs to another place.
+                            description: |-
+                              URL of the directory that contains the backups. An EtcdBackup whose archive is outside this directory is stored
+                              somewhere else.
                             maxLength: 2048
                             type: string
                           unreadable:
-                            description: Manifests that could not be used.
+                            description: Number of `manifest.json` files that could not be used.
                             format: int64
                             type: integer
                           unreadableExamples:
-                            description: Some of those manifests, each with the reason.
+                            description: Some of the `manifest.json` files that could not be used, each with the reason.
                             items:
-                              description: An archive that is not as it should be.
+                              description: A backup whose files are damaged, unreadable or deleted.
                               properties:
                                 backupId:
-                                  description: The backupId of the backup concerned.
+                                  description: ID of the affected backup.
                                   maxLength: 64
                                   type: string
                                 message:
-                                  description: What is wrong with its archive, or who deleted it.
+                                  description: What is wrong with the backup's files, or who deleted them.
                                   maxLength: 1024
                                   type: string
                               required:
@@ -727,14 +737,18 @@ spec:
                         - unreadable
                         type: object
                       clockSkewSeconds:
-                        description: The store's clock minus the agent's, seconds.
+                        description: The store's time minus the agent's time, in seconds.
                         format: int64
                         type: integer
                       conditionalWrites:
-                        description: Whether the store was proven to refuse creating an object that exists already.
+                        description: |-
+                          Whether the store was verified to support conditional writes: it refuses to create an object that already
+                          exists.
                         type: boolean
                       directoryId:
-                        description: Id of the directory that this master sees; absent for buckets, and if no marker file may be written (ReadOnly).
+                        description: |-
+                          ID of the directory that this node sees. Absent for buckets, and if the marker file cannot be written because
+                          the location is ReadOnly.
                         maxLength: 64
                         type: string
                       error:
@@ -745,7 +759,7 @@ spec:
                             maxLength: 4096
                             type: string
                           reason:
-                            description: One of the closed list of reasons.
+                            description: A machine-readable reason. The conditions reference lists all values.
                             maxLength: 64
                             type: string
                         required:
@@ -753,17 +767,17 @@ spec:
                         - reason
                         type: object
                       keepsVersions:
-                        description: Whether the bucket keeps deleted objects as old versions, which take space until a lifecycle rule removes them.
+                        description: Whether the bucket keeps deleted objects as old versions, which use space until a lifecycle rule removes them.
                         type: boolean
                       observedGeneration:
                         description: Generation of the spec that was probed.
                         format: int64
                         type: integer
                       owner:
-                        description: What `owner.json` says.
+                        description: The content of `owner.json`.
                         properties:
                           hosts:
-                            description: Host ids of its masters.
+                            description: Host IDs of the cluster's control-plane nodes.
                             items:
                               maxLength: 64
                               type: string
@@ -782,7 +796,7 @@ spec:
                         maxLength: 64
                         type: string
                       settings:
-                        description: Whether a restore reverted retention or encryption; absent if the agent could not check that.
+                        description: Whether a restore reverted retention or encryption. Absent if the agent could not check this.
                         properties:
                           digest:
                             description: Identifies the versions of the objects that were compared.
@@ -790,14 +804,14 @@ spec:
                             type: string
                           error:
                             description: |-
-                              Why the current settings could not be written to settings.json. Until they are, a restore can revert them without
-                              a hold.
+                              Why the current settings could not be written to settings.json. Until they are written, a restore can revert
+                              them without creating a hold.
                             maxLength: 4096
                             type: string
                           holds:
-                            description: Settings that a restore reverted, and that Lifeboat does not follow until you accept or change them.
+                            description: Settings that a restore reverted, and that Lifeboat does not apply until you accept or change them.
                             items:
-                              description: A setting that a restore reverted, and that Lifeboat does not follow.
+                              description: A setting that a restore reverted, and that Lifeboat does not apply.
                               properties:
                                 id:
                                   description: To accept the restored setting, set the annotation etcd.lifeboat.dev/accept-restored to this value.
@@ -808,7 +822,7 @@ spec:
                                   maxLength: 4096
                                   type: string
                                 schedule:
-                                  description: The schedule whose retention is paused; absent if the hold is about the location's encryption.
+                                  description: The schedule whose retention is paused. Absent if the hold applies to the location's encryption.
                                   maxLength: 253
                                   type: string
                               required:
@@ -821,22 +835,24 @@ spec:
                         - digest
                         type: object
                       takeOver:
-                        description: The annotation `etcd.lifeboat.dev/take-over` as the agent saw it.
+                        description: The value of the annotation `etcd.lifeboat.dev/take-over` that the agent saw.
                         maxLength: 64
                         type: string
                       time:
-                        description: When the answer came.
+                        description: When the result was received.
                         format: date-time
                         type: string
                       writeError:
-                        description: Why the location can be read but not written; absent if it can be written, or if that was not tried (ReadOnly).
+                        description: |-
+                          Why the location is readable but not writable. Absent if it is writable, or if it is ReadOnly and no write was
+                          tried.
                         properties:
                           message:
                             description: What happened and what to do about it.
                             maxLength: 4096
                             type: string
                           reason:
-                            description: One of the closed list of reasons.
+                            description: A machine-readable reason. The conditions reference lists all values.
                             maxLength: 64
                             type: string
                         required:
@@ -847,11 +863,11 @@ spec:
                     - observedGeneration
                     type: object
                   stage:
-                    description: What the agent does at the moment.
+                    description: What the agent is currently doing.
                     maxLength: 64
                     type: string
                   startTime:
-                    description: When the agent began.
+                    description: When the agent started the task.
                     format: date-time
                     type: string
                   task:
@@ -878,24 +894,26 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
                 x-kubernetes-validations:
-                - message: attempt never decreases
+                - message: attempt must not decrease
                   rule: self.attempt >= oldSelf.attempt
               keepsVersions:
-                description: Whether the bucket keeps deleted objects as old versions, which take space until a lifecycle rule removes them.
+                description: Whether the bucket keeps deleted objects as old versions, which use space until a lifecycle rule removes them.
                 type: boolean
               lastProbeTime:
                 description: When the location was last probed.
                 format: date-time
                 type: string
               observedGeneration:
-                description: Generation the operator last saw; -1 before the first time.
+                description: The generation that the operator last processed; -1 if it has not processed the object yet.
                 format: int64
                 type: integer
               owner:
-                description: The cluster and masters that may write and delete here, from `owner.json`.
+                description: |-
+                  The cluster and the control-plane nodes that are allowed to write and delete in this location, from
+                  `owner.json`.
                 properties:
                   hosts:
-                    description: Host ids of its masters.
+                    description: Host IDs of the cluster's control-plane nodes.
                     items:
                       maxLength: 64
                       type: string
@@ -922,14 +940,14 @@ spec:
                     type: string
                   error:
                     description: |-
-                      Why the current settings could not be written to settings.json. Until they are, a restore can revert them without
-                      a hold.
+                      Why the current settings could not be written to settings.json. Until they are written, a restore can revert
+                      them without creating a hold.
                     maxLength: 4096
                     type: string
                   holds:
-                    description: Settings that a restore reverted, and that Lifeboat does not follow until you accept or change them.
+                    description: Settings that a restore reverted, and that Lifeboat does not apply until you accept or change them.
                     items:
-                      description: A setting that a restore reverted, and that Lifeboat does not follow.
+                      description: A setting that a restore reverted, and that Lifeboat does not apply.
                       properties:
                         id:
                           description: To accept the restored setting, set the annotation etcd.lifeboat.dev/accept-restored to this value.
@@ -940,7 +958,7 @@ spec:
                           maxLength: 4096
                           type: string
                         schedule:
-                          description: The schedule whose retention is paused; absent if the hold is about the location's encryption.
+                          description: The schedule whose retention is paused. Absent if the hold applies to the location's encryption.
                           maxLength: 253
                           type: string
                       required:
@@ -953,16 +971,18 @@ spec:
                 - digest
                 type: object
               sights:
-                description: 'For directory locations: which directory each master sees, as reported by its agent. All must see the same one.'
+                description: |-
+                  For directory locations: the directory that each control-plane node sees, as reported by its agent. All nodes
+                  must see the same directory.
                 items:
-                  description: Which directory a master sees under the location's mount.
+                  description: The directory that a control-plane node sees at the location's mount.
                   properties:
                     directoryId:
-                      description: The id that it read in the marker file, which the first probe writes into the directory.
+                      description: The ID that the node read from the marker file, which the first probe writes to the directory.
                       maxLength: 64
                       type: string
                     nodeName:
-                      description: Name of the master's Node.
+                      description: Name of the control-plane node.
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -974,7 +994,7 @@ spec:
                 type: array
             type: object
             x-kubernetes-validations:
-            - message: execution may only be written by the node, attempt and task of the current assignment
+            - message: execution must match the node, attempt and task of the current assignment
               rule: '!has(self.execution) || (has(oldSelf.execution) && self.execution == oldSelf.execution) || (self.execution.task == ''Import'' && self.execution.attempt == 0) || (has(self.assignment) && self.execution.nodeName == self.assignment.nodeName && self.execution.attempt == self.assignment.attempt && self.execution.task == self.assignment.task)'
         required:
         - spec

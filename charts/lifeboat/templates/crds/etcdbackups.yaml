@@ -62,14 +62,14 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: 'One backup of etcd: a record of one run, or of an archive found in the bucket. Deleting the object removes the record, never the archive.'
+        description: 'One backup of etcd: the record of a backup run, or of a backup that was found in a location. Deleting this object removes only the record, and never the backup''s files.'
         properties:
           spec:
-            description: 'One backup of etcd: a record of one run, or of an archive found in the bucket.'
+            description: 'One backup of etcd: the record of a backup run, or of a backup that was found in a location.'
             properties:
               backoffLimit:
                 default: 3
-                description: 'How many more attempts follow a failed one, each on another member if there is one. Default: 3.'
+                description: 'Number of retries after a failed attempt. Each retry uses another member, if there is one. Default: 3.'
                 format: int32
                 maximum: 10.0
                 minimum: 0.0
@@ -77,13 +77,13 @@ spec:
               compression:
                 default:
                   zstdLevel: 1
-                description: How the archive is compressed.
+                description: How the backup is compressed.
                 properties:
                   zstdLevel:
                     default: 1
                     description: |-
-                      zstd compression level. Level 1 shrinks a snapshot to about a quarter; higher levels gain little and cost much
-                      CPU. Default: 1.
+                      zstd compression level. Level 1 reduces a snapshot to about a quarter of its size. Higher levels save little
+                      more space, and use much more CPU. Default: 1.
                     format: int32
                     maximum: 19.0
                     minimum: 1.0
@@ -97,41 +97,41 @@ spec:
                 description: Limits on the backup's speed, duration and disk space.
                 properties:
                   bytesPerSecond:
-                    description: 'Read from etcd no faster than this many bytes per second. Absent or 0: no limit.'
+                    description: Maximum rate at which the snapshot is read from etcd, in bytes per second. If unset or 0, there is no limit.
                     maxLength: 32
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
-                    - message: write a size as a quantity, such as 512Mi or 8Gi (no space, no "GB")
+                    - message: a size must be a Kubernetes quantity, such as 512Mi or 8Gi (no space, no "GB")
                       rule: isQuantity(string(self)) && !quantity(string(self)).isLessThan(quantity('0'))
-                    - message: 'm means thousandths: write 10M or 10Mi for ten million bytes'
+                    - message: the suffix m means thousandths of a byte; for ten megabytes, write 10M or 10Mi
                       rule: '!string(self).matches(''[mun]$'')'
                   spool:
                     default: 8Gi
-                    description: 'Most disk space on the master for buffering data that has not been uploaded yet. Default: "8Gi".'
+                    description: 'Maximum disk space on the control-plane node for buffering data that has not been uploaded yet. Default: "8Gi".'
                     maxLength: 32
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
-                    - message: write a size as a quantity, such as 512Mi or 8Gi (no space, no "GB")
+                    - message: a size must be a Kubernetes quantity, such as 512Mi or 8Gi (no space, no "GB")
                       rule: isQuantity(string(self)) && !quantity(string(self)).isLessThan(quantity('0'))
-                    - message: 'm means thousandths: write 10M or 10Mi for ten million bytes'
+                    - message: the suffix m means thousandths of a byte; for ten megabytes, write 10M or 10Mi
                       rule: '!string(self).matches(''[mun]$'')'
                   timeoutSeconds:
                     default: 1800
-                    description: 'Longest time for everything, retries included, seconds; then the backup is Failed. Default: 1800.'
+                    description: 'Timeout for the whole backup, including retries, in seconds. The backup fails when it is exceeded. Default: 1800.'
                     format: int64
                     maximum: 604800.0
                     minimum: 10.0
                     type: integer
                   transferSeconds:
                     default: 300
-                    description: 'Longest time that etcd''s read transaction is held, seconds. Default: 300.'
+                    description: 'Maximum time that etcd''s read transaction stays open, in seconds. Default: 300.'
                     format: int64
                     maximum: 86400.0
                     minimum: 10.0
                     type: integer
                 type: object
               locationRef:
-                description: The EtcdBackupLocation the archive goes to.
+                description: The EtcdBackupLocation in which the backup is stored.
                 properties:
                   name:
                     description: Name of the object.
@@ -155,7 +155,7 @@ spec:
                     - Any
                     type: string
                   nodeName:
-                    description: Take the snapshot only from the member on this master (the name of its Node).
+                    description: Take the snapshot only from the member on the control-plane node with this name.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -163,8 +163,8 @@ spec:
               verification:
                 default: Content
                 description: |-
-                  What must be verified before the backup counts. Checksum: the snapshot's SHA-256. Content: also the database's
-                  structure and content hash. Members: also that it matches another member's own hash. Default: "Content".
+                  How thoroughly the backup is verified. Checksum: verify the snapshot's SHA-256. Content: also verify the
+                  database's structure and content hash. Members: also compare the data with the hash that another member reports. Default: "Content".
                 enum:
                 - Checksum
                 - Content
@@ -176,34 +176,36 @@ spec:
           status:
             default:
               observedGeneration: -1
-            description: What is known of a backup.
+            description: The observed state of a backup.
             properties:
               alarms:
-                description: 'Alarms that etcd had raised, such as CORRUPT: they are in the snapshot, and a restore brings them back.'
+                description: |-
+                  etcd alarms that were active when the backup was taken, such as CORRUPT. They are part of the snapshot, so they
+                  are active again after a restore.
                 items:
                   maxLength: 64
                   type: string
                 maxItems: 8
                 type: array
               archive:
-                description: URL of the manifest.
+                description: URL of the backup's `manifest.json`.
                 maxLength: 2048
                 type: string
               assignment:
-                description: Which master's agent the operator has asked to do which task.
+                description: The current task, and the node whose agent the operator has assigned it to.
                 properties:
                   attempt:
-                    description: Counts the assignments of this object, from 1.
+                    description: Sequence number of this assignment for the object, starting at 1.
                     format: int32
                     minimum: 0.0
                     type: integer
                   nodeName:
-                    description: The master whose agent is to do the task.
+                    description: The control-plane node whose agent must perform the task.
                     maxLength: 253
                     minLength: 1
                     type: string
                   task:
-                    description: The task that the agent is to do.
+                    description: The task that the agent must perform.
                     enum:
                     - Backup
                     - Import
@@ -218,7 +220,7 @@ spec:
                     - Recover
                     type: string
                   time:
-                    description: When it was assigned.
+                    description: When the task was assigned.
                     format: date-time
                     type: string
                 required:
@@ -231,21 +233,21 @@ spec:
               attempts:
                 description: The attempts that failed, oldest first.
                 items:
-                  description: A try that failed.
+                  description: A failed attempt.
                   properties:
                     attempt:
-                      description: Number of the attempt, from 1.
+                      description: Number of the attempt, starting at 1.
                       format: int32
                       type: integer
                     error:
-                      description: Why it failed.
+                      description: Why the attempt failed.
                       properties:
                         message:
                           description: What happened and what to do about it.
                           maxLength: 4096
                           type: string
                         reason:
-                          description: One of the closed list of reasons.
+                          description: A machine-readable reason. The conditions reference lists all values.
                           maxLength: 64
                           type: string
                       required:
@@ -253,12 +255,12 @@ spec:
                       - reason
                       type: object
                     nodeName:
-                      description: The master on which it ran.
+                      description: The control-plane node on which the attempt ran.
                       maxLength: 253
                       minLength: 1
                       type: string
                     time:
-                      description: When the operator learnt of the failure.
+                      description: When the operator noticed the failure.
                       format: date-time
                       type: string
                   required:
@@ -270,11 +272,11 @@ spec:
                 maxItems: 12
                 type: array
               backupId:
-                description: 'Name of the archive in its location: `yyyymmdd-hhmmss-<8 hex>`.'
+                description: 'ID of the backup, which is its name in the location: `yyyymmdd-hhmmss-<8 hex>`.'
                 maxLength: 64
                 type: string
               clusterId:
-                description: etcd's cluster id, 16 hex digits.
+                description: etcd's cluster ID, as 16 hex digits.
                 maxLength: 64
                 type: string
               compactRevision:
@@ -282,11 +284,11 @@ spec:
                 format: int64
                 type: integer
               completionTime:
-                description: When the archive was complete.
+                description: When the backup completed.
                 format: date-time
                 type: string
               conditions:
-                description: Ready, Complete, Failed, Verified, Pinned.
+                description: Conditions of the types Ready, Complete, Failed, Verified and Pinned.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -327,34 +329,34 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               contentHash:
-                description: Hash over every revision in the snapshot, 32 hex digits.
+                description: Hash of all revisions in the snapshot, as 32 hex digits.
                 maxLength: 64
                 type: string
               controlPlane:
                 description: |-
-                  The masters' keys and settings in the archive, which `lifeboat rebuild` needs. Absent if saving them is turned
-                  off.
+                  Whether the backup includes the control plane's keys and configuration files, which `lifeboat rebuild` needs.
+                  Absent if backing up these files is disabled.
                 properties:
                   files:
-                    description: How many files of the master it holds.
+                    description: Number of control-plane files in the backup.
                     format: int32
                     type: integer
                   proven:
-                    description: What was proven of its keys.
+                    description: The checks that the keys in the backup passed.
                     items:
                       maxLength: 256
                       type: string
                     maxItems: 8
                     type: array
                   shortfall:
-                    description: What is missing or wrong. Absent where the archive is enough.
+                    description: What is missing or wrong. Absent if the backup contains everything that a rebuild needs.
                     properties:
                       message:
                         description: What happened and what to do about it.
                         maxLength: 4096
                         type: string
                       reason:
-                        description: One of the closed list of reasons.
+                        description: A machine-readable reason. The conditions reference lists all values.
                         maxLength: 64
                         type: string
                     required:
@@ -366,25 +368,25 @@ spec:
                 type: object
               deletionRefused:
                 description: |-
-                  Value of the annotation delete-archive that was refused because the backup was pinned. The annotation is ignored
-                  until it is removed and set again.
+                  The value of the delete-archive annotation, if the deletion was refused because the backup was pinned. The
+                  annotation is ignored until you remove it and set it again.
                 maxLength: 64
                 type: string
               duration:
-                description: durationSeconds for people, such as `42s` or `3m5s`.
+                description: Human-readable form of durationSeconds, such as `42s` or `3m5s`.
                 maxLength: 32
                 type: string
               durationSeconds:
-                description: From start to completion, seconds.
+                description: Time from start to completion, in seconds.
                 format: int64
                 type: integer
               encryption:
-                description: How the archive is encrypted.
+                description: How the backup is encrypted.
                 properties:
                   recipients:
                     description: |-
-                      age recipients, all of one kind (`age1…` or the post-quantum `age1pq1…`); the private keys never enter the
-                      cluster.
+                      The age recipients (public keys) for which backups are encrypted. All must be of the same type: `age1…`, or the
+                      post-quantum `age1pq1…`. The private keys stay outside the cluster.
                     items:
                       maxLength: 2048
                       minLength: 1
@@ -400,7 +402,7 @@ spec:
                 maxLength: 64
                 type: string
               execution:
-                description: Progress and result of that task, written by the agent.
+                description: Progress and result of the assigned task, written by the agent.
                 properties:
                   attempt:
                     description: The assignment's attempt.
@@ -412,37 +414,41 @@ spec:
                     format: int64
                     type: integer
                   bytesTotal:
-                    description: Bytes expected.
+                    description: Total number of bytes expected.
                     format: int64
                     type: integer
                   heartbeatTime:
-                    description: When the agent last reported. Judged by how long this stays unchanged, never against another clock.
+                    description: |-
+                      When the agent last reported. The operator checks how long this value stays unchanged, and does not compare it
+                      with its own clock.
                     format: date-time
                     type: string
                   nodeName:
-                    description: The master whose agent reports.
+                    description: The control-plane node whose agent wrote this report.
                     maxLength: 253
                     minLength: 1
                     type: string
                   result:
-                    description: Present once the task is over.
+                    description: The result. Set once the task has finished.
                     properties:
                       archive:
-                        description: 'Backup and Import: the archive that was written or found.'
+                        description: 'Result of a Backup or Import task: the backup that was written or found.'
                         properties:
                           alarms:
-                            description: 'Alarms that etcd had raised, such as CORRUPT: they are in the snapshot, and a restore brings them back.'
+                            description: |-
+                              etcd alarms that were active when the backup was taken, such as CORRUPT. They are part of the snapshot, so they
+                              are active again after a restore.
                             items:
                               maxLength: 64
                               type: string
                             maxItems: 8
                             type: array
                           archive:
-                            description: URL of the manifest.
+                            description: URL of the backup's `manifest.json`.
                             maxLength: 2048
                             type: string
                           clusterId:
-                            description: etcd's cluster id, 16 hex digits.
+                            description: etcd's cluster ID, as 16 hex digits.
                             maxLength: 64
                             type: string
                           compactRevision:
@@ -450,38 +456,38 @@ spec:
                             format: int64
                             type: integer
                           completionTime:
-                            description: When the manifest was written.
+                            description: When `manifest.json` was written.
                             format: date-time
                             type: string
                           contentHash:
-                            description: Hash over every revision in the snapshot, 32 hex digits. Absent at level Checksum.
+                            description: Hash of all revisions in the snapshot, as 32 hex digits. Absent at verification level Checksum.
                             maxLength: 64
                             type: string
                           controlPlane:
                             description: |-
-                              The masters' keys and settings in the archive, which `lifeboat rebuild` needs. Absent if saving them is turned
-                              off.
+                              Whether the backup includes the control plane's keys and configuration files, which `lifeboat rebuild` needs.
+                              Absent if backing up these files is disabled.
                             properties:
                               files:
-                                description: How many files of the master it holds.
+                                description: Number of control-plane files in the backup.
                                 format: int32
                                 type: integer
                               proven:
-                                description: What was proven of its keys.
+                                description: The checks that the keys in the backup passed.
                                 items:
                                   maxLength: 256
                                   type: string
                                 maxItems: 8
                                 type: array
                               shortfall:
-                                description: What is missing or wrong. Absent where the archive is enough.
+                                description: What is missing or wrong. Absent if the backup contains everything that a rebuild needs.
                                 properties:
                                   message:
                                     description: What happened and what to do about it.
                                     maxLength: 4096
                                     type: string
                                   reason:
-                                    description: One of the closed list of reasons.
+                                    description: A machine-readable reason. The conditions reference lists all values.
                                     maxLength: 64
                                     type: string
                                 required:
@@ -492,12 +498,12 @@ spec:
                             - files
                             type: object
                           encryption:
-                            description: The age recipients to which the archive is encrypted.
+                            description: The age recipients for which the backup is encrypted.
                             properties:
                               recipients:
                                 description: |-
-                                  age recipients, all of one kind (`age1…` or the post-quantum `age1pq1…`); the private keys never enter the
-                                  cluster.
+                                  The age recipients (public keys) for which backups are encrypted. All must be of the same type: `age1…`, or the
+                                  post-quantum `age1pq1…`. The private keys stay outside the cluster.
                                 items:
                                   maxLength: 2048
                                   minLength: 1
@@ -513,7 +519,7 @@ spec:
                             maxLength: 64
                             type: string
                           keys:
-                            description: Entries in the database, counting every revision of a key.
+                            description: Number of entries in the database. Every revision of a key is counted.
                             format: int64
                             type: integer
                           member:
@@ -521,50 +527,50 @@ spec:
                             maxLength: 253
                             type: string
                           nodeName:
-                            description: Node whose member was read.
+                            description: The control-plane node on which the snapshot was taken.
                             maxLength: 253
                             minLength: 1
                             type: string
                           pin:
-                            description: What `pin.json` said when the archive was found in the bucket (Import).
+                            description: The content of `pin.json` when an Import task found the backup in the location.
                             properties:
                               reason:
-                                description: Why the archive is kept for ever; absent where there is no pin.
+                                description: Why the backup is pinned. Absent if it is not pinned.
                                 maxLength: 1024
                                 type: string
                               time:
-                                description: When that was written or read.
+                                description: When the pin was written or read.
                                 format: date-time
                                 type: string
                             required:
                             - time
                             type: object
                           revision:
-                            description: Newest revision in the snapshot. Absent at level Checksum, where the pages were not read.
+                            description: Newest revision in the snapshot. Absent at verification level Checksum, which does not read the database.
                             format: int64
                             type: integer
                           sha256:
-                            description: SHA-256 of the snapshot file, 64 hex digits.
+                            description: SHA-256 of the snapshot file, as 64 hex digits.
                             maxLength: 64
                             type: string
                           sizeBytes:
-                            description: Size of the snapshot, bytes.
+                            description: Size of the snapshot, in bytes.
                             format: int64
                             type: integer
                           startTime:
-                            description: When the agent began.
+                            description: When the agent started the backup.
                             format: date-time
                             type: string
                           storageVersion:
-                            description: Version of etcd's storage format, from etcd 3.6 on.
+                            description: Version of etcd's storage format. Reported by etcd 3.6 and later.
                             maxLength: 64
                             type: string
                           storedSizeBytes:
-                            description: Size of the archive, bytes.
+                            description: Size of the stored archive, in bytes.
                             format: int64
                             type: integer
                           verification:
-                            description: The level at which the archive was verified, and when.
+                            description: The level at which the backup was verified, and when.
                             properties:
                               level:
                                 description: 'The level that was reached: Checksum, Content or Members.'
@@ -574,14 +580,14 @@ spec:
                                 - Members
                                 type: string
                               shortfall:
-                                description: Why the requested level was not reached, if it was not.
+                                description: Why the requested level was not reached. Absent if it was reached.
                                 properties:
                                   message:
                                     description: What happened and what to do about it.
                                     maxLength: 4096
                                     type: string
                                   reason:
-                                    description: One of the closed list of reasons.
+                                    description: A machine-readable reason. The conditions reference lists all values.
                                     maxLength: 64
                                     type: string
                                 required:
@@ -589,7 +595,7 @@ spec:
                                 - reason
                                 type: object
                               time:
-                                description: When the archive was verified.
+                                description: When the backup was verified.
                                 format: date-time
                                 type: string
                             required:
@@ -609,10 +615,10 @@ spec:
                         - verification
                         type: object
                       deletion:
-                        description: 'Delete: the archive is gone.'
+                        description: 'Result of a Delete task: the backup was deleted from its location.'
                         properties:
                           time:
-                            description: When the last of its files was deleted.
+                            description: When the last of the backup's files was deleted.
                             format: date-time
                             type: string
                         required:
@@ -626,7 +632,7 @@ spec:
                             maxLength: 4096
                             type: string
                           reason:
-                            description: One of the closed list of reasons.
+                            description: A machine-readable reason. The conditions reference lists all values.
                             maxLength: 64
                             type: string
                         required:
@@ -634,21 +640,21 @@ spec:
                         - reason
                         type: object
                       pin:
-                        description: 'Pin: what `pin.json` says now.'
+                        description: 'Result of a Pin task: the current content of `pin.json`.'
                         properties:
                           reason:
-                            description: Why the archive is kept for ever; absent where there is no pin.
+                            description: Why the backup is pinned. Absent if it is not pinned.
                             maxLength: 1024
                             type: string
                           time:
-                            description: When that was written or read.
+                            description: When the pin was written or read.
                             format: date-time
                             type: string
                         required:
                         - time
                         type: object
                       verification:
-                        description: 'Verify: the result of reading the archive again.'
+                        description: Result of a Verify task, which reads the backup again.
                         properties:
                           level:
                             description: 'The level that was reached: Checksum, Content or Members.'
@@ -658,14 +664,14 @@ spec:
                             - Members
                             type: string
                           shortfall:
-                            description: Why the requested level was not reached, if it was not.
+                            description: Why the requested level was not reached. Absent if it was reached.
                             properties:
                               message:
                                 description: What happened and what to do about it.
                                 maxLength: 4096
                                 type: string
                               reason:
-                                description: One of the closed list of reasons.
+                                description: A machine-readable reason. The conditions reference lists all values.
                                 maxLength: 64
                                 type: string
                             required:
@@ -673,7 +679,7 @@ spec:
                             - reason
                             type: object
                           time:
-                            description: When the archive was verified.
+                            description: When the backup was verified.
                             format: date-time
                             type: string
                         required:
@@ -682,14 +688,14 @@ spec:
                         type: object
                     type: object
                     x-kubernetes-validations:
-                    - message: a result is exactly one of archive, verification, pin, deletion, error
+                    - message: a result must have exactly one of archive, verification, pin, deletion, error
                       rule: '[has(self.archive), has(self.verification), has(self.pin), has(self.deletion), has(self.error)].exists_one(x, x)'
                   stage:
-                    description: What the agent does at the moment.
+                    description: What the agent is currently doing.
                     maxLength: 64
                     type: string
                   startTime:
-                    description: When the agent began.
+                    description: When the agent started the task.
                     format: date-time
                     type: string
                   task:
@@ -716,7 +722,7 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
                 x-kubernetes-validations:
-                - message: attempt never decreases
+                - message: attempt must not decrease
                   rule: self.attempt >= oldSelf.attempt
               expiry:
                 description: Whether the schedule's retention keeps or deletes this backup, and why.
@@ -728,15 +734,15 @@ spec:
                     - Expire
                     type: string
                   passId:
-                    description: The listing of the location on which that decision was based.
+                    description: ID of the listing of the location on which the decision was based.
                     maxLength: 64
                     type: string
                   policyGeneration:
-                    description: Generation of the schedule when this was first decided.
+                    description: Generation of the schedule when the decision was first made.
                     format: int64
                     type: integer
                   reasons:
-                    description: Why, such as "daily 2026-11-24".
+                    description: The reasons for the decision, such as "daily 2026-11-24".
                     items:
                       maxLength: 256
                       type: string
@@ -744,8 +750,8 @@ spec:
                     type: array
                   remaining:
                     description: |-
-                      For Expire: the newest good backups that are kept, one per run. This archive is deleted only after theirs were
-                      found in the location.
+                      Set if the decision is Expire: the newest successful backups that are kept, one per run. This backup is deleted
+                      only after those backups have been found in the location.
                     items:
                       maxLength: 253
                       type: string
@@ -758,14 +764,14 @@ spec:
                 - reasons
                 type: object
               failure:
-                description: Why the run failed.
+                description: Why the backup failed.
                 properties:
                   message:
                     description: What happened and what to do about it.
                     maxLength: 4096
                     type: string
                   reason:
-                    description: One of the closed list of reasons.
+                    description: A machine-readable reason. The conditions reference lists all values.
                     maxLength: 64
                     type: string
                 required:
@@ -774,8 +780,8 @@ spec:
                 type: object
               keys:
                 description: |-
-                  Entries in the database, counting every revision of a key, as `etcdutl snapshot status` of etcd 3.5 does (later
-                  versions count only live keys).
+                  Number of entries in the database. Every revision of a key is counted, as in `etcdutl snapshot status` of etcd
+                  3.5 (later versions count only live keys).
                 format: int64
                 type: integer
               member:
@@ -784,17 +790,19 @@ spec:
                 type: string
               nodeName:
                 description: |-
-                  The master whose member the snapshot is taken from. Later tasks, such as verifying or deleting, do not change
-                  it.
+                  The control-plane node on which the snapshot is taken. Later tasks, such as verification or deletion, do not
+                  change this field.
                 maxLength: 253
                 minLength: 1
                 type: string
               observedGeneration:
-                description: Generation the operator last saw; -1 before the first time.
+                description: The generation that the operator last processed; -1 if it has not processed the object yet.
                 format: int64
                 type: integer
               phase:
-                description: Summary for people; later versions may add values. Programs should read the conditions.
+                description: |-
+                  Human-readable summary of the state. Later versions may add values, so scripts should read the conditions
+                  instead.
                 maxLength: 64
                 type: string
               purpose:
@@ -808,45 +816,45 @@ spec:
                 format: int64
                 type: integer
               sha256:
-                description: SHA-256 of the snapshot file, 64 hex digits.
+                description: SHA-256 of the snapshot file, as 64 hex digits.
                 maxLength: 64
                 type: string
               size:
-                description: Size of the snapshot, for people.
+                description: Human-readable size of the snapshot.
                 maxLength: 32
                 x-kubernetes-int-or-string: true
                 x-kubernetes-validations:
-                - message: write a size as a quantity, such as 512Mi or 8Gi (no space, no "GB")
+                - message: a size must be a Kubernetes quantity, such as 512Mi or 8Gi (no space, no "GB")
                   rule: isQuantity(string(self)) && !quantity(string(self)).isLessThan(quantity('0'))
-                - message: 'm means thousandths: write 10M or 10Mi for ten million bytes'
+                - message: the suffix m means thousandths of a byte; for ten megabytes, write 10M or 10Mi
                   rule: '!string(self).matches(''[mun]$'')'
               sizeBytes:
-                description: Size of the snapshot, bytes.
+                description: Size of the snapshot, in bytes.
                 format: int64
                 type: integer
               startTime:
-                description: When the first agent began.
+                description: When the first attempt started.
                 format: date-time
                 type: string
               storageVersion:
-                description: Version of etcd's storage format, from etcd 3.6 on.
+                description: Version of etcd's storage format. Reported by etcd 3.6 and later.
                 maxLength: 64
                 type: string
               storedSize:
-                description: Size of the archive in the store, for people.
+                description: Human-readable size of the stored archive.
                 maxLength: 32
                 x-kubernetes-int-or-string: true
                 x-kubernetes-validations:
-                - message: write a size as a quantity, such as 512Mi or 8Gi (no space, no "GB")
+                - message: a size must be a Kubernetes quantity, such as 512Mi or 8Gi (no space, no "GB")
                   rule: isQuantity(string(self)) && !quantity(string(self)).isLessThan(quantity('0'))
-                - message: 'm means thousandths: write 10M or 10Mi for ten million bytes'
+                - message: the suffix m means thousandths of a byte; for ten megabytes, write 10M or 10Mi
                   rule: '!string(self).matches(''[mun]$'')'
               storedSizeBytes:
-                description: Size of the archive in the store, bytes.
+                description: Size of the stored archive, in bytes.
                 format: int64
                 type: integer
               verification:
-                description: The level at which the archive was verified, and when.
+                description: The level at which the backup was verified, and when.
                 properties:
                   level:
                     description: 'The level that was reached: Checksum, Content or Members.'
@@ -856,14 +864,14 @@ spec:
                     - Members
                     type: string
                   shortfall:
-                    description: Why the requested level was not reached, if it was not.
+                    description: Why the requested level was not reached. Absent if it was reached.
                     properties:
                       message:
                         description: What happened and what to do about it.
                         maxLength: 4096
                         type: string
                       reason:
-                        description: One of the closed list of reasons.
+                        description: A machine-readable reason. The conditions reference lists all values.
                         maxLength: 64
                         type: string
                     required:
@@ -871,7 +879,7 @@ spec:
                     - reason
                     type: object
                   time:
-                    description: When the archive was verified.
+                    description: When the backup was verified.
                     format: date-time
                     type: string
                 required:
@@ -880,7 +888,7 @@ spec:
                 type: object
             type: object
             x-kubernetes-validations:
-            - message: execution may only be written by the node, attempt and task of the current assignment
+            - message: execution must match the node, attempt and task of the current assignment
               rule: '!has(self.execution) || (has(oldSelf.execution) && self.execution == oldSelf.execution) || (self.execution.task == ''Import'' && self.execution.attempt == 0) || (has(self.assignment) && self.execution.nodeName == self.assignment.nodeName && self.execution.attempt == self.assignment.attempt && self.execution.task == self.assignment.task)'
         required:
         - spec
@@ -888,7 +896,7 @@ spec:
         type: object
         x-kubernetes-validations:
         - fieldPath: .spec
-          message: an EtcdBackup is a record of one run; create a new one
+          message: the spec of an EtcdBackup is immutable; create a new EtcdBackup instead
           reason: FieldValueForbidden
           rule: self.spec == oldSelf.spec
     selectableFields:

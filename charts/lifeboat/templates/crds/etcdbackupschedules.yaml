@@ -58,15 +58,15 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: When etcd is backed up, where to, and how many backups are kept.
+        description: Defines when etcd is backed up, where the backups are stored, and how many are kept.
         properties:
           spec:
-            description: When etcd is backed up, where to, and how many backups are kept.
+            description: Defines when etcd is backed up, where the backups are stored, and how many are kept.
             properties:
               adoptArchives:
                 description: |-
-                  Apply `retention` also to the archives of earlier schedules of this name, which otherwise stay for ever. For
-                  tools that delete a schedule and apply it again.
+                  Also apply `retention` to the backups of earlier schedules with the same name, which are otherwise kept
+                  indefinitely. Use this with tools that delete and re-create a schedule.
                 type: boolean
               concurrencyPolicy:
                 default: Forbid
@@ -79,7 +79,7 @@ spec:
                 type: string
               copies:
                 default: 1
-                description: 'Back up this many members at once; each makes its own backup. Default: 1.'
+                description: 'Number of members to back up in each run. Each member produces a separate backup. Default: 1.'
                 format: int32
                 maximum: 9.0
                 minimum: 1.0
@@ -91,7 +91,9 @@ spec:
                 properties:
                   failed:
                     default: 10
-                    description: 'Keep this many EtcdBackups of failed runs. That of a successful run is kept as long as its archive. Default: 10.'
+                    description: |-
+                      Keep this many EtcdBackups of failed runs. The EtcdBackup of a successful run is kept as long as the backup
+                      exists in its location. Default: 10.
                     format: int32
                     maximum: 1000.0
                     minimum: 0.0
@@ -99,22 +101,26 @@ spec:
                 type: object
               jitterSeconds:
                 default: 0
-                description: 'Spreads the runs of several schedules: each schedule is delayed by its own fixed share of this many seconds. Default: 0.'
+                description: |-
+                  Maximum delay of each run, in seconds. Each schedule gets its own fixed delay up to this value, so that several
+                  schedules do not start at the same time. Default: 0.
                 format: int64
                 maximum: 86400.0
                 minimum: 0.0
                 type: integer
               rehearsal:
-                description: Regularly prove that an API server can serve the newest backup. Needs the chart's agent.restore.enabled.
+                description: Regularly test that an API server can serve the newest backup. Requires the chart value agent.restore.enabled.
                 properties:
                   schedule:
-                    description: A cron line like spec.schedule, in the same time zone. The first rehearsal does not wait for it.
+                    description: |-
+                      A cron expression like spec.schedule, in the same time zone. The first rehearsal does not wait for the scheduled
+                      time.
                     maxLength: 128
                     minLength: 1
                     type: string
                   timeoutSeconds:
                     default: 1800
-                    description: 'Longest time for one rehearsal, seconds. Default: 1800.'
+                    description: 'Timeout for one rehearsal, in seconds. Default: 1800.'
                     format: int64
                     maximum: 86400.0
                     minimum: 60.0
@@ -131,18 +137,18 @@ spec:
                   keepWeekly: 4
                   keepYearly: 0
                   minimumHealthy: 3
-                description: 'Which backups are kept. All others are deleted, even if this field is left out: see the default of each rule.'
+                description: Which backups are kept. All other backups are deleted. If you omit this field, the default of each rule applies.
                 properties:
                   keepDaily:
                     default: 7
-                    description: 'Keep the newest backup of each day, for this many days that have one. Default: 7.'
+                    description: 'Keep the newest backup of each day, for this many days. Days without a backup are not counted. Default: 7.'
                     format: int32
                     maximum: 10000.0
                     minimum: 0.0
                     type: integer
                   keepHourly:
                     default: 0
-                    description: 'Keep the newest backup of each hour, for this many hours that have one. Default: 0.'
+                    description: 'Keep the newest backup of each hour, for this many hours. Hours without a backup are not counted. Default: 0.'
                     format: int32
                     maximum: 10000.0
                     minimum: 0.0
@@ -156,27 +162,29 @@ spec:
                     type: integer
                   keepMonthly:
                     default: 6
-                    description: 'Keep the newest backup of each month, for this many months that have one. Default: 6.'
+                    description: 'Keep the newest backup of each month, for this many months. Months without a backup are not counted. Default: 6.'
                     format: int32
                     maximum: 10000.0
                     minimum: 0.0
                     type: integer
                   keepWeekly:
                     default: 4
-                    description: 'Keep the newest backup of each week, for this many weeks that have one. Default: 4.'
+                    description: 'Keep the newest backup of each week, for this many weeks. Weeks without a backup are not counted. Default: 4.'
                     format: int32
                     maximum: 10000.0
                     minimum: 0.0
                     type: integer
                   keepYearly:
                     default: 0
-                    description: 'Keep the newest backup of each year, for this many years that have one. Default: 0.'
+                    description: 'Keep the newest backup of each year, for this many years. Years without a backup are not counted. Default: 0.'
                     format: int32
                     maximum: 10000.0
                     minimum: 0.0
                     type: integer
                   maxAgeDays:
-                    description: Delete backups older than this many days, whatever the other rules say, but always keep minimumHealthy.
+                    description: |-
+                      Delete backups that are older than this many days, even if another rule would keep them. minimumHealthy still
+                      applies.
                     format: int32
                     maximum: 36500.0
                     minimum: 1.0
@@ -191,24 +199,28 @@ spec:
                 type: object
               runOnCreate:
                 default: false
-                description: 'Take the first backup at once instead of waiting for the first scheduled time. Default: false.'
+                description: 'Take the first backup immediately, instead of waiting for the first scheduled time. Default: false.'
                 type: boolean
               schedule:
                 description: |-
-                  Five fields (minute, hour, day of month, month, day of week), or @hourly, @daily, @midnight, @weekly, @monthly,
-                  @yearly, @annually.
+                  A cron expression with five fields (minute, hour, day of month, month, day of week), or one of @hourly, @daily,
+                  @midnight, @weekly, @monthly, @yearly and @annually.
                 maxLength: 128
                 minLength: 1
                 type: string
               startingDeadlineSeconds:
-                description: 'A missed run is still started, once, within this many seconds. Default: half the interval.'
+                description: |-
+                  Deadline in seconds for starting a run that missed its scheduled time. A missed run is started only once.
+                  Default: half the interval.
                 format: int64
                 maximum: 31536000.0
                 minimum: 10.0
                 type: integer
               suspend:
                 default: false
-                description: 'While true, no scheduled runs start. Running ones finish; the annotation run-now still starts one. Default: false.'
+                description: |-
+                  If true, no scheduled runs start. Backups that are already running continue, and the run-now annotation still
+                  starts a run. Default: false.
                 type: boolean
               template:
                 description: Template of the EtcdBackups that the schedule creates.
@@ -236,7 +248,7 @@ spec:
                     properties:
                       backoffLimit:
                         default: 3
-                        description: 'How many more attempts follow a failed one, each on another member if there is one. Default: 3.'
+                        description: 'Number of retries after a failed attempt. Each retry uses another member, if there is one. Default: 3.'
                         format: int32
                         maximum: 10.0
                         minimum: 0.0
@@ -244,13 +256,13 @@ spec:
                       compression:
                         default:
                           zstdLevel: 1
-                        description: How the archive is compressed.
+                        description: How the backup is compressed.
                         properties:
                           zstdLevel:
                             default: 1
                             description: |-
-                              zstd compression level. Level 1 shrinks a snapshot to about a quarter; higher levels gain little and cost much
-                              CPU. Default: 1.
+                              zstd compression level. Level 1 reduces a snapshot to about a quarter of its size. Higher levels save little
+                              more space, and use much more CPU. Default: 1.
                             format: int32
                             maximum: 19.0
                             minimum: 1.0
@@ -264,41 +276,41 @@ spec:
                         description: Limits on the backup's speed, duration and disk space.
                         properties:
                           bytesPerSecond:
-                            description: 'Read from etcd no faster than this many bytes per second. Absent or 0: no limit.'
+                            description: Maximum rate at which the snapshot is read from etcd, in bytes per second. If unset or 0, there is no limit.
                             maxLength: 32
                             x-kubernetes-int-or-string: true
                             x-kubernetes-validations:
-                            - message: write a size as a quantity, such as 512Mi or 8Gi (no space, no "GB")
+                            - message: a size must be a Kubernetes quantity, such as 512Mi or 8Gi (no space, no "GB")
                               rule: isQuantity(string(self)) && !quantity(string(self)).isLessThan(quantity('0'))
-                            - message: 'm means thousandths: write 10M or 10Mi for ten million bytes'
+                            - message: the suffix m means thousandths of a byte; for ten megabytes, write 10M or 10Mi
                               rule: '!string(self).matches(''[mun]$'')'
                           spool:
                             default: 8Gi
-                            description: 'Most disk space on the master for buffering data that has not been uploaded yet. Default: "8Gi".'
+                            description: 'Maximum disk space on the control-plane node for buffering data that has not been uploaded yet. Default: "8Gi".'
                             maxLength: 32
                             x-kubernetes-int-or-string: true
                             x-kubernetes-validations:
-                            - message: write a size as a quantity, such as 512Mi or 8Gi (no space, no "GB")
+                            - message: a size must be a Kubernetes quantity, such as 512Mi or 8Gi (no space, no "GB")
                               rule: isQuantity(string(self)) && !quantity(string(self)).isLessThan(quantity('0'))
-                            - message: 'm means thousandths: write 10M or 10Mi for ten million bytes'
+                            - message: the suffix m means thousandths of a byte; for ten megabytes, write 10M or 10Mi
                               rule: '!string(self).matches(''[mun]$'')'
                           timeoutSeconds:
                             default: 1800
-                            description: 'Longest time for everything, retries included, seconds; then the backup is Failed. Default: 1800.'
+                            description: 'Timeout for the whole backup, including retries, in seconds. The backup fails when it is exceeded. Default: 1800.'
                             format: int64
                             maximum: 604800.0
                             minimum: 10.0
                             type: integer
                           transferSeconds:
                             default: 300
-                            description: 'Longest time that etcd''s read transaction is held, seconds. Default: 300.'
+                            description: 'Maximum time that etcd''s read transaction stays open, in seconds. Default: 300.'
                             format: int64
                             maximum: 86400.0
                             minimum: 10.0
                             type: integer
                         type: object
                       locationRef:
-                        description: The EtcdBackupLocation the archive goes to.
+                        description: The EtcdBackupLocation in which the backup is stored.
                         properties:
                           name:
                             description: Name of the object.
@@ -322,7 +334,7 @@ spec:
                             - Any
                             type: string
                           nodeName:
-                            description: Take the snapshot only from the member on this master (the name of its Node).
+                            description: Take the snapshot only from the member on the control-plane node with this name.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -330,8 +342,8 @@ spec:
                       verification:
                         default: Content
                         description: |-
-                          What must be verified before the backup counts. Checksum: the snapshot's SHA-256. Content: also the database's
-                          structure and content hash. Members: also that it matches another member's own hash. Default: "Content".
+                          How thoroughly the backup is verified. Checksum: verify the snapshot's SHA-256. Content: also verify the
+                          database's structure and content hash. Members: also compare the data with the hash that another member reports. Default: "Content".
                         enum:
                         - Checksum
                         - Content
@@ -356,7 +368,7 @@ spec:
           status:
             default:
               observedGeneration: -1
-            description: What is known of a schedule.
+            description: The observed state of a schedule.
             properties:
               active:
                 description: The backups of this schedule that are running.
@@ -374,20 +386,20 @@ spec:
                 maxItems: 32
                 type: array
               assignment:
-                description: Which master's agent the operator has asked to rehearse.
+                description: The node whose agent the operator has assigned to run the rehearsal.
                 properties:
                   attempt:
-                    description: Counts the assignments of this object, from 1.
+                    description: Sequence number of this assignment for the object, starting at 1.
                     format: int32
                     minimum: 0.0
                     type: integer
                   nodeName:
-                    description: The master whose agent is to do the task.
+                    description: The control-plane node whose agent must perform the task.
                     maxLength: 253
                     minLength: 1
                     type: string
                   task:
-                    description: The task that the agent is to do.
+                    description: The task that the agent must perform.
                     enum:
                     - Backup
                     - Import
@@ -402,7 +414,7 @@ spec:
                     - Recover
                     type: string
                   time:
-                    description: When it was assigned.
+                    description: When the task was assigned.
                     format: date-time
                     type: string
                 required:
@@ -413,7 +425,7 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               conditions:
-                description: Ready, LastBackupSucceeded, Rebuildable, WithinObjective, Suspended, Rehearsed.
+                description: Conditions of the types Ready, LastBackupSucceeded, Rebuildable, WithinObjective, Suspended and Rehearsed.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -454,15 +466,15 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               consecutiveFailures:
-                description: Runs that failed since the last success.
+                description: Number of runs that failed since the last successful run.
                 format: int32
                 type: integer
               description:
-                description: The schedule in words.
+                description: Human-readable description of the cron expression.
                 maxLength: 512
                 type: string
               execution:
-                description: Progress and result of that task, written by the agent.
+                description: Progress and result of the assigned task, written by the agent.
                 properties:
                   attempt:
                     description: The assignment's attempt.
@@ -474,30 +486,32 @@ spec:
                     format: int64
                     type: integer
                   bytesTotal:
-                    description: Bytes expected.
+                    description: Total number of bytes expected.
                     format: int64
                     type: integer
                   heartbeatTime:
-                    description: When the agent last reported. Judged by how long this stays unchanged, never against another clock.
+                    description: |-
+                      When the agent last reported. The operator checks how long this value stays unchanged, and does not compare it
+                      with its own clock.
                     format: date-time
                     type: string
                   nodeName:
-                    description: The master whose agent reports.
+                    description: The control-plane node whose agent wrote this report.
                     maxLength: 253
                     minLength: 1
                     type: string
                   result:
-                    description: Present once the task is over.
+                    description: The result. Set once the task has finished.
                     properties:
                       error:
-                        description: Why it failed.
+                        description: Why the rehearsal failed.
                         properties:
                           message:
                             description: What happened and what to do about it.
                             maxLength: 4096
                             type: string
                           reason:
-                            description: One of the closed list of reasons.
+                            description: A machine-readable reason. The conditions reference lists all values.
                             maxLength: 64
                             type: string
                         required:
@@ -505,16 +519,16 @@ spec:
                         - reason
                         type: object
                       summary:
-                        description: What was proven.
+                        description: What the rehearsal verified.
                         maxLength: 4096
                         type: string
                     type: object
                   stage:
-                    description: What the agent does at the moment.
+                    description: What the agent is currently doing.
                     maxLength: 64
                     type: string
                   startTime:
-                    description: When the agent began.
+                    description: When the agent started the task.
                     format: date-time
                     type: string
                   task:
@@ -541,10 +555,10 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
                 x-kubernetes-validations:
-                - message: attempt never decreases
+                - message: attempt must not decrease
                   rule: self.attempt >= oldSelf.attempt
               intervalSeconds:
-                description: Longest time between runs, seconds.
+                description: Longest interval between two runs, in seconds.
                 format: int64
                 type: integer
               lastBackupRef:
@@ -559,7 +573,9 @@ spec:
                 - name
                 type: object
               lastRunNow:
-                description: The last value of the annotation run-now that was acted on, or the value that marks it as done.
+                description: |-
+                  The last value of the run-now annotation that the operator has handled, or the value that marks the request as
+                  done.
                 maxLength: 1024
                 type: string
               lastRunTime:
@@ -567,22 +583,22 @@ spec:
                 format: date-time
                 type: string
               lastSuccessTime:
-                description: Completion of the newest good backup.
+                description: When the newest successful backup completed.
                 format: date-time
                 type: string
               missedRuns:
                 description: Scheduled times that passed without a run. Absent if there were none.
                 properties:
                   count:
-                    description: How many runs were missed or skipped since the schedule was created; at most 100 are counted per outage.
+                    description: Number of runs that were missed or skipped since the schedule was created. At most 100 are counted per outage.
                     format: int64
                     type: integer
                   message:
-                    description: The message that was reported then.
+                    description: The message that was reported for that run.
                     maxLength: 1024
                     type: string
                   time:
-                    description: When a run was last noted as missed or skipped.
+                    description: When a run was last recorded as missed or skipped.
                     format: date-time
                     type: string
                 required:
@@ -591,24 +607,24 @@ spec:
                 - time
                 type: object
               nextRunTime:
-                description: Next run, RFC 3339 in the schedule's zone.
+                description: Time of the next run, in RFC 3339 format and in the schedule's time zone.
                 maxLength: 64
                 type: string
               objectiveSeconds:
                 description: |-
-                  Maximum age that the last success should have: 1.25 × interval + 900 s. Unchanged while spec.schedule is
-                  invalid.
+                  Maximum age that the last successful backup should have, in seconds: 1.25 × interval + 900. Keeps its value
+                  while spec.schedule is invalid.
                 format: int64
                 type: integer
               observedGeneration:
-                description: Generation the operator last saw; -1 before the first time.
+                description: The generation that the operator last processed; -1 if it has not processed the object yet.
                 format: int64
                 type: integer
               rehearsal:
                 description: Times and result of the last rehearsal.
                 properties:
                   backupRef:
-                    description: The backup that is being rehearsed, or was last.
+                    description: The backup that is being rehearsed, or was rehearsed last.
                     properties:
                       name:
                         description: Name of the object.
@@ -623,17 +639,17 @@ spec:
                     format: date-time
                     type: string
                   lastResult:
-                    description: What the last rehearsal proved, or why it failed.
+                    description: What the last rehearsal verified, or why it failed.
                     properties:
                       error:
-                        description: Why it failed.
+                        description: Why the rehearsal failed.
                         properties:
                           message:
                             description: What happened and what to do about it.
                             maxLength: 4096
                             type: string
                           reason:
-                            description: One of the closed list of reasons.
+                            description: A machine-readable reason. The conditions reference lists all values.
                             maxLength: 64
                             type: string
                         required:
@@ -641,28 +657,28 @@ spec:
                         - reason
                         type: object
                       summary:
-                        description: What was proven.
+                        description: What the rehearsal verified.
                         maxLength: 4096
                         type: string
                     type: object
                   lastSuccessTime:
-                    description: When the last good one ended.
+                    description: When the last successful rehearsal ended.
                     format: date-time
                     type: string
                 type: object
               retained:
-                description: Number, size and age of this schedule's good backups.
+                description: Number, size and age of this schedule's successful backups.
                 properties:
                   bytes:
-                    description: Bytes they take in the store.
+                    description: Total size of the backups in the store, in bytes.
                     format: int64
                     type: integer
                   count:
-                    description: Number of good backups.
+                    description: Number of successful backups.
                     format: int64
                     type: integer
                   oldest:
-                    description: When the oldest of them was completed.
+                    description: When the oldest backup completed.
                     format: date-time
                     type: string
                 required:
@@ -670,7 +686,7 @@ spec:
                 - count
                 type: object
               upcomingRuns:
-                description: The next three runs.
+                description: Times of the next three runs.
                 items:
                   maxLength: 64
                   type: string
@@ -678,14 +694,14 @@ spec:
                 type: array
             type: object
             x-kubernetes-validations:
-            - message: execution may only be written by the node, attempt and task of the current assignment
+            - message: execution must match the node, attempt and task of the current assignment
               rule: '!has(self.execution) || (has(oldSelf.execution) && self.execution == oldSelf.execution) || (self.execution.task == ''Import'' && self.execution.attempt == 0) || (has(self.assignment) && self.execution.nodeName == self.assignment.nodeName && self.execution.attempt == self.assignment.attempt && self.execution.task == self.assignment.task)'
         required:
         - spec
         title: EtcdBackupSchedule
         type: object
         x-kubernetes-validations:
-        - message: 'choose a name of at most 40 characters: backups append a time to it'
+        - message: the name must have at most 40 characters, because a timestamp is appended to it to name each backup
           reason: FieldValueInvalid
           rule: self.metadata.name.size() <= 40
     selectableFields:

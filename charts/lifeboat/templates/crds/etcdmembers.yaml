@@ -46,15 +46,15 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: One master as its agent sees it. The agent creates it, under the name of the Node.
+        description: The state of one control-plane node and its etcd member. The node's agent creates this object, with the same name as the Node.
         properties:
           status:
             default:
               observedGeneration: -1
-            description: What is known of a master.
+            description: The observed state of a control-plane node and its etcd member.
             properties:
               advertisedEndpoints:
-                description: 'Client URLs that the member advertises: how the other masters reach it.'
+                description: Client URLs that the member advertises. The other control-plane nodes use them to reach it.
                 items:
                   maxLength: 512
                   type: string
@@ -65,7 +65,7 @@ spec:
                 maxLength: 64
                 type: string
               agreement:
-                description: Set if this agent's last comparison found the members equal.
+                description: Set if this agent's last comparison found that the members have identical data.
                 properties:
                   members:
                     description: Names of the members that were compared.
@@ -111,7 +111,7 @@ spec:
                       description: One check of the cluster.
                       properties:
                         fix:
-                          description: What to do about it.
+                          description: How to fix the problem.
                           maxLength: 1024
                           type: string
                         message:
@@ -134,7 +134,7 @@ spec:
                     maxItems: 16
                     type: array
                   restoreId:
-                    description: The restore after which the checks were made.
+                    description: ID of the restore after which the checks were run.
                     maxLength: 64
                     type: string
                 required:
@@ -142,11 +142,11 @@ spec:
                 - restoreId
                 type: object
               clusterId:
-                description: etcd's cluster id, 16 hex digits.
+                description: etcd's cluster ID, as 16 hex digits.
                 maxLength: 64
                 type: string
               conditions:
-                description: Ready; written by the operator from the heartbeats it sees.
+                description: The Ready condition, which the operator derives from the agent's heartbeats.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -187,43 +187,43 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               dataDir:
-                description: etcd's data directory on the master.
+                description: etcd's data directory on the node.
                 maxLength: 1024
                 type: string
               dbSize:
-                description: Size of the database, for people.
+                description: Human-readable size of the database.
                 maxLength: 32
                 x-kubernetes-int-or-string: true
                 x-kubernetes-validations:
-                - message: write a size as a quantity, such as 512Mi or 8Gi (no space, no "GB")
+                - message: a size must be a Kubernetes quantity, such as 512Mi or 8Gi (no space, no "GB")
                   rule: isQuantity(string(self)) && !quantity(string(self)).isLessThan(quantity('0'))
-                - message: 'm means thousandths: write 10M or 10Mi for ten million bytes'
+                - message: the suffix m means thousandths of a byte; for ten megabytes, write 10M or 10Mi
                   rule: '!string(self).matches(''[mun]$'')'
               dbSizeBytes:
-                description: Size of the database, bytes.
+                description: Size of the database, in bytes.
                 format: int64
                 type: integer
               dbSizeInUse:
-                description: dbSizeInUseBytes, for people.
+                description: Human-readable form of dbSizeInUseBytes.
                 maxLength: 32
                 x-kubernetes-int-or-string: true
                 x-kubernetes-validations:
-                - message: write a size as a quantity, such as 512Mi or 8Gi (no space, no "GB")
+                - message: a size must be a Kubernetes quantity, such as 512Mi or 8Gi (no space, no "GB")
                   rule: isQuantity(string(self)) && !quantity(string(self)).isLessThan(quantity('0'))
-                - message: 'm means thousandths: write 10M or 10Mi for ten million bytes'
+                - message: the suffix m means thousandths of a byte; for ten megabytes, write 10M or 10Mi
                   rule: '!string(self).matches(''[mun]$'')'
               dbSizeInUseBytes:
-                description: Part of the database that is in use, bytes. Defragmenting frees the rest.
+                description: Size of the part of the database that is in use, in bytes. Defragmentation frees the rest.
                 format: int64
                 type: integer
               detectedRestoreTime:
-                description: When the agent last detected a restore that Lifeboat did not make, such as one with etcdutl.
+                description: When the agent last detected a restore that Lifeboat did not perform, such as one with etcdutl.
                 format: date-time
                 type: string
               divergence:
                 description: |-
-                  Set if this agent's last comparison found members with different data. It applies until a later comparison, by
-                  any agent, finds them equal.
+                  Set if this agent's last comparison found that the members have different data. It applies until a later
+                  comparison, by any agent, finds that their data is identical.
                 properties:
                   members:
                     description: Each member that was compared, with its hash.
@@ -247,8 +247,8 @@ spec:
                 type: object
               earlierRestores:
                 description: |-
-                  The restores before the last one, newest first, without their specs. A restore can revert the EtcdRestore of an
-                  earlier one to a state without its outcome.
+                  The restores before the last one, newest first, without their specs. They are recorded here because a restore
+                  can revert the EtcdRestore of an earlier restore, which then loses its outcome.
                 items:
                   description: Outcome of a restore, from the host's journal. The operator re-creates the EtcdRestore from it.
                   properties:
@@ -257,20 +257,20 @@ spec:
                       format: int32
                       type: integer
                     backupId:
-                      description: The backup that was restored, or was to be, where it is known.
+                      description: ID of the backup that the restore used, if known.
                       maxLength: 64
                       type: string
                     message:
                       default: ''
-                      description: The outcome, explained for people.
+                      description: Human-readable description of the outcome.
                       maxLength: 4096
                       type: string
                     outageSeconds:
-                      description: How long the API was down, seconds.
+                      description: How long the Kubernetes API was down, in seconds.
                       format: int64
                       type: integer
                     outcome:
-                      description: How it ended.
+                      description: How the restore ended.
                       maxLength: 64
                       type: string
                     ref:
@@ -278,7 +278,7 @@ spec:
                       maxLength: 253
                       type: string
                     restoreId:
-                      description: Identity of the restore.
+                      description: ID of the restore.
                       maxLength: 64
                       type: string
                     revision:
@@ -289,23 +289,23 @@ spec:
                       description: The backup of the state that the restore replaced. Only the node that took it reports it.
                       properties:
                         backupId:
-                          description: Its backupId.
+                          description: ID of the safety backup.
                           maxLength: 64
                           type: string
                         encrypted:
-                          description: Whether an undo needs an age identity.
+                          description: Whether the safety backup is encrypted, so that an undo needs the private key (age identity).
                           type: boolean
                         location:
-                          description: Name of the location that stores it; absent if version 0.2 or older took it.
+                          description: Name of the location in which the safety backup is stored. Absent if it was taken by version 0.2 or older.
                           maxLength: 253
                           type: string
                         nodeName:
-                          description: The node that took it. `lifeboat restore undo` runs there.
+                          description: The node that took the safety backup. Run `lifeboat restore undo` on this node.
                           maxLength: 253
                           minLength: 1
                           type: string
                         replacedCluster:
-                          description: UID of the cluster that it belongs to, if the restore replaced that cluster with another one.
+                          description: UID of the cluster that the safety backup belongs to, if the restore replaced that cluster with another one.
                           maxLength: 64
                           type: string
                       required:
@@ -313,11 +313,11 @@ spec:
                       - nodeName
                       type: object
                     spec:
-                      description: Spec of the EtcdRestore, approval blanked, as JSON.
+                      description: Spec of the EtcdRestore as JSON, with an empty approval.
                       maxLength: 16384
                       type: string
                     time:
-                      description: When it ended.
+                      description: When the restore ended.
                       format: date-time
                       type: string
                   required:
@@ -330,20 +330,22 @@ spec:
                 type: array
               encryptionAtRest:
                 description: |-
-                  The encryption configuration of this node's API server, without its keys. Empty if it has none; absent if that
-                  is not known.
+                  The encryption configuration of this node's API server, without its keys. Empty if the API server has none.
+                  Absent if unknown.
                 items:
                   description: One entry of an API server's EncryptionConfiguration.
                   properties:
                     providers:
-                      description: 'Its providers: identity, kms:VERSION:NAME, or TYPE:v1:NAME#FINGERPRINT with 8 hex digits of a hash of the key.'
+                      description: |-
+                        The entry's providers: identity, kms:VERSION:NAME, or TYPE:v1:NAME#FINGERPRINT. The fingerprint is 8 hex digits
+                        of a hash of the key.
                       items:
                         maxLength: 4096
                         type: string
                       maxItems: 64
                       type: array
                     resources:
-                      description: The resources that it applies to, such as secrets.
+                      description: The resources that the entry applies to, such as secrets.
                       items:
                         maxLength: 4096
                         type: string
@@ -356,44 +358,48 @@ spec:
                 maxItems: 64
                 type: array
               endpoints:
-                description: Client URLs the agent uses.
+                description: Client URLs that the agent uses to connect to the member.
                 items:
                   maxLength: 512
                   type: string
                 maxItems: 16
                 type: array
               errors:
-                description: Errors that this member reports besides alarms and a missing leader, in etcd's words.
+                description: Error messages that this member reports, other than alarms and a missing leader.
                 items:
                   maxLength: 1024
                   type: string
                 maxItems: 16
                 type: array
               freeBytes:
-                description: Free disk space on this master for restores and for buffering uploads, bytes.
+                description: Free disk space on this node for restores and for buffering uploads, in bytes.
                 properties:
                   dataDir:
-                    description: 'On the file system of etcd''s data directory, minus what a restore leaves free: 5 %, at most 4 GiB.'
+                    description: |-
+                      Free space on the file system of etcd's data directory, minus the reserve that a restore leaves free (5%, at
+                      most 4 GiB).
                     format: int64
                     type: integer
                   spool:
-                    description: On the file system where the agent buffers uploads (the spool).
+                    description: Free space on the file system where the agent buffers uploads (the spool).
                     format: int64
                     type: integer
                 type: object
               hasLeader:
-                description: Whether the member sees a leader. Without one it takes no writes.
+                description: Whether the member has a leader. Without a leader, it does not accept writes.
                 type: boolean
               heartbeatTime:
-                description: When the agent last reported. The operator judges by how long this stays unchanged, not by the time itself.
+                description: |-
+                  When the agent last reported. The operator checks how long this value stays unchanged, and does not compare it
+                  with its own clock.
                 format: date-time
                 type: string
               highestRevisionSeen:
-                description: Highest revision this agent ever saw.
+                description: The highest revision that this agent has ever seen.
                 format: int64
                 type: integer
               hostId:
-                description: Random id of this master, stored on its disk and not in etcd. A location's `owner.json` lists these ids.
+                description: Random ID of this node, which is stored on its disk and not in etcd. A location's `owner.json` lists these IDs.
                 maxLength: 64
                 type: string
               isLeader:
@@ -403,27 +409,27 @@ spec:
                 description: Whether the member is a learner, which is catching up and does not vote.
                 type: boolean
               lastRestore:
-                description: Outcome of the last restore on this master.
+                description: Outcome of the last restore on this node.
                 properties:
                   attempt:
                     description: The spec.attempt of the EtcdRestore.
                     format: int32
                     type: integer
                   backupId:
-                    description: The backup that was restored, or was to be, where it is known.
+                    description: ID of the backup that the restore used, if known.
                     maxLength: 64
                     type: string
                   message:
                     default: ''
-                    description: The outcome, explained for people.
+                    description: Human-readable description of the outcome.
                     maxLength: 4096
                     type: string
                   outageSeconds:
-                    description: How long the API was down, seconds.
+                    description: How long the Kubernetes API was down, in seconds.
                     format: int64
                     type: integer
                   outcome:
-                    description: How it ended.
+                    description: How the restore ended.
                     maxLength: 64
                     type: string
                   ref:
@@ -431,7 +437,7 @@ spec:
                     maxLength: 253
                     type: string
                   restoreId:
-                    description: Identity of the restore.
+                    description: ID of the restore.
                     maxLength: 64
                     type: string
                   revision:
@@ -442,23 +448,23 @@ spec:
                     description: The backup of the state that the restore replaced. Only the node that took it reports it.
                     properties:
                       backupId:
-                        description: Its backupId.
+                        description: ID of the safety backup.
                         maxLength: 64
                         type: string
                       encrypted:
-                        description: Whether an undo needs an age identity.
+                        description: Whether the safety backup is encrypted, so that an undo needs the private key (age identity).
                         type: boolean
                       location:
-                        description: Name of the location that stores it; absent if version 0.2 or older took it.
+                        description: Name of the location in which the safety backup is stored. Absent if it was taken by version 0.2 or older.
                         maxLength: 253
                         type: string
                       nodeName:
-                        description: The node that took it. `lifeboat restore undo` runs there.
+                        description: The node that took the safety backup. Run `lifeboat restore undo` on this node.
                         maxLength: 253
                         minLength: 1
                         type: string
                       replacedCluster:
-                        description: UID of the cluster that it belongs to, if the restore replaced that cluster with another one.
+                        description: UID of the cluster that the safety backup belongs to, if the restore replaced that cluster with another one.
                         maxLength: 64
                         type: string
                     required:
@@ -466,11 +472,11 @@ spec:
                     - nodeName
                     type: object
                   spec:
-                    description: Spec of the EtcdRestore, approval blanked, as JSON.
+                    description: Spec of the EtcdRestore as JSON, with an empty approval.
                     maxLength: 16384
                     type: string
                   time:
-                    description: When it ended.
+                    description: When the restore ended.
                     format: date-time
                     type: string
                 required:
@@ -481,11 +487,11 @@ spec:
                 type: object
               loopbackApiServer:
                 description: |-
-                  Whether this master's API server connects to etcd only over loopback, and so only to this member. If all do, a
-                  restored etcd is started once instead of twice.
+                  Whether this node's API server connects to etcd only over loopback, and therefore only to this member. If all
+                  API servers do, a restore starts etcd once instead of twice.
                 type: boolean
               memberId:
-                description: etcd's member id, 16 hex digits.
+                description: etcd's member ID, as 16 hex digits.
                 maxLength: 64
                 type: string
               name:
@@ -493,56 +499,58 @@ spec:
                 maxLength: 253
                 type: string
               observedGeneration:
-                description: Generation the operator last saw; -1 before the first time.
+                description: The generation that the operator last processed; -1 if it has not processed the object yet.
                 format: int64
                 type: integer
               openingPort:
-                description: Port on this master's loopback at which its agent opens backups for reading; absent if it may not.
+                description: |-
+                  Port on this node's loopback interface on which the agent accepts requests to open backups. Absent if the agent
+                  is not allowed to open backups.
                 format: int32
                 maximum: 65535.0
                 minimum: 1.0
                 type: integer
               platform:
-                description: 'Kind of control plane: StaticPods, Kublr, or the name of one that Lifeboat recognises but does not support.'
+                description: 'Type of control plane: StaticPods, Kublr, or the name of a type that Lifeboat recognises but does not support.'
                 maxLength: 64
                 type: string
               problem:
-                description: Why the member cannot be backed up; absent if it can.
+                description: Why the member cannot be backed up. Absent if there is no problem.
                 maxLength: 4096
                 type: string
               quota:
-                description: Size at which etcd raises the alarm NOSPACE (--quota-backend-bytes).
+                description: Database size at which etcd raises the NOSPACE alarm (--quota-backend-bytes).
                 maxLength: 32
                 x-kubernetes-int-or-string: true
                 x-kubernetes-validations:
-                - message: write a size as a quantity, such as 512Mi or 8Gi (no space, no "GB")
+                - message: a size must be a Kubernetes quantity, such as 512Mi or 8Gi (no space, no "GB")
                   rule: isQuantity(string(self)) && !quantity(string(self)).isLessThan(quantity('0'))
-                - message: 'm means thousandths: write 10M or 10Mi for ten million bytes'
+                - message: the suffix m means thousandths of a byte; for ten megabytes, write 10M or 10Mi
                   rule: '!string(self).matches(''[mun]$'')'
               restoreObstacle:
-                description: Why this master could not take part in a restore of all masters; absent if it could.
+                description: Why this node could not take part in a restore of the whole cluster. Absent if there is no problem.
                 maxLength: 1024
                 type: string
               revision:
-                description: Its revision at the last heartbeat.
+                description: The member's revision at the last heartbeat.
                 format: int64
                 type: integer
               toolVersions:
                 additionalProperties:
                   maxLength: 4096
                   type: string
-                description: Versions of etcd's tools on this master, by minor version.
+                description: Versions of etcd's tools on this node, by minor version.
                 maxProperties: 64
                 type: object
               unreachableLocations:
                 description: |-
-                  Locations that this agent can reach, but a restore could not: its executor runs outside the pod, without the
-                  API.
+                  Locations that this agent can reach, but that a restore could not, because the restore's executor runs outside
+                  the pod and without the Kubernetes API.
                 items:
                   description: A location that cannot be reached from a host.
                   properties:
                     message:
-                      description: Why the executor cannot reach it.
+                      description: Why the executor cannot reach the location.
                       maxLength: 800
                       type: string
                     name:
@@ -556,7 +564,7 @@ spec:
                 maxItems: 64
                 type: array
               version:
-                description: Version of the etcd server on this master.
+                description: Version of the etcd server on this node.
                 maxLength: 64
                 type: string
             type: object

@@ -37,24 +37,24 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: Takes objects back out of a backup, once, with the rights of a ServiceAccount. etcd is not restored.
+        description: A request to copy individual objects from a backup into the running cluster. It runs once, with the permissions of a ServiceAccount, and does not restore etcd.
         properties:
           spec:
-            description: Which objects come back, out of which backup. Any change but of `approval` asks for a new plan.
+            description: Which objects to recover, and from which backup. Changing any field except `approval` creates a new plan.
             properties:
               approval:
                 default: ''
-                description: Copy status.approvalCode here to start the recovery. Any other value starts nothing.
+                description: To start the recovery, set this to the value of status.approvalCode. Any other value does not start it.
                 maxLength: 64
                 type: string
               attempt:
                 default: 1
-                description: 'Raise it for a new plan of the same request. Default: 1.'
+                description: 'Increase this number to create a new plan for the same request. Default: 1.'
                 format: int32
                 minimum: 1.0
                 type: integer
               backupRef:
-                description: The EtcdBackup to take the objects from. It is pinned first, and stays pinned.
+                description: The EtcdBackup to recover the objects from. The backup is pinned first, and stays pinned afterwards.
                 properties:
                   name:
                     description: Name of the object.
@@ -69,10 +69,10 @@ spec:
                 description: 'Bind recovered PersistentVolumeClaims to their old volumes again, if those still exist. Default: false.'
                 type: boolean
               identitySecretRef:
-                description: The age identity for an encrypted backup.
+                description: The Secret key that contains the private key (age identity) for an encrypted backup.
                 properties:
                   key:
-                    description: Key within it.
+                    description: Key in the ConfigMap or Secret.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -98,18 +98,20 @@ spec:
                 description: 'Overwrite objects that exist and differ from the backup. Default: false.'
                 type: boolean
               selector:
-                description: Recover only objects with these labels, as for `kubectl -l`.
+                description: Recover only the objects that match this label selector, as in `kubectl -l`.
                 maxLength: 1024
                 minLength: 1
                 type: string
               serviceAccountName:
-                description: The ServiceAccount of this namespace whose permissions are used to read and write the cluster.
+                description: The ServiceAccount in this namespace whose permissions are used to read and write objects in the cluster.
                 maxLength: 253
                 minLength: 1
                 pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                 type: string
               targetNamespace:
-                description: The namespace that the objects were in. Without objects or selector, everything in it is recovered.
+                description: |-
+                  The namespace that the objects were in. If neither objects nor selector is set, everything in the namespace is
+                  recovered.
                 maxLength: 63
                 minLength: 1
                 pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
@@ -119,34 +121,34 @@ spec:
             - serviceAccountName
             type: object
             x-kubernetes-validations:
-            - message: 'say what to recover: set targetNamespace, objects or selector'
+            - message: 'specify what to recover: set targetNamespace, objects or selector'
               rule: has(self.targetNamespace) || has(self.objects) || has(self.selector)
             - message: set objects or selector, not both
               rule: '!(has(self.objects) && has(self.selector))'
           status:
             default:
               observedGeneration: -1
-            description: What is known of a recovery.
+            description: The observed state of a recovery.
             properties:
               approvalCode:
-                description: Copy it into spec.approval to start. It fits this plan of this object alone.
+                description: To start the recovery, copy this value to spec.approval. It is valid only for this plan of this object.
                 maxLength: 64
                 type: string
               assignment:
-                description: Which master's agent the operator has asked to plan or carry out the recovery.
+                description: The node whose agent the operator has assigned to plan or perform the recovery.
                 properties:
                   attempt:
-                    description: Counts the assignments of this object, from 1.
+                    description: Sequence number of this assignment for the object, starting at 1.
                     format: int32
                     minimum: 0.0
                     type: integer
                   nodeName:
-                    description: The master whose agent is to do the task.
+                    description: The control-plane node whose agent must perform the task.
                     maxLength: 253
                     minLength: 1
                     type: string
                   task:
-                    description: The task that the agent is to do.
+                    description: The task that the agent must perform.
                     enum:
                     - Backup
                     - Import
@@ -161,7 +163,7 @@ spec:
                     - Recover
                     type: string
                   time:
-                    description: When it was assigned.
+                    description: When the task was assigned.
                     format: date-time
                     type: string
                 required:
@@ -172,7 +174,7 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               conditions:
-                description: Ready, PlanReady, Complete, Failed.
+                description: Conditions of the types Ready, PlanReady, Complete and Failed.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -213,7 +215,7 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               execution:
-                description: Progress and result of that task, written by the agent.
+                description: Progress and result of the assigned task, written by the agent.
                 properties:
                   attempt:
                     description: The assignment's attempt.
@@ -225,20 +227,22 @@ spec:
                     format: int64
                     type: integer
                   bytesTotal:
-                    description: Bytes expected.
+                    description: Total number of bytes expected.
                     format: int64
                     type: integer
                   heartbeatTime:
-                    description: When the agent last reported. Judged by how long this stays unchanged, never against another clock.
+                    description: |-
+                      When the agent last reported. The operator checks how long this value stays unchanged, and does not compare it
+                      with its own clock.
                     format: date-time
                     type: string
                   nodeName:
-                    description: The master whose agent reports.
+                    description: The control-plane node whose agent wrote this report.
                     maxLength: 253
                     minLength: 1
                     type: string
                   result:
-                    description: Present once the task is over.
+                    description: The result. Set once the task has finished.
                     properties:
                       error:
                         description: Why the task failed.
@@ -248,7 +252,7 @@ spec:
                             maxLength: 4096
                             type: string
                           reason:
-                            description: One of the closed list of reasons.
+                            description: A machine-readable reason. The conditions reference lists all values.
                             maxLength: 64
                             type: string
                         required:
@@ -256,10 +260,10 @@ spec:
                         - reason
                         type: object
                       outcome:
-                        description: The approved plan was carried out.
+                        description: The outcome of applying the approved plan.
                         properties:
                           blocked:
-                            description: Number of objects that are refused, or still being deleted.
+                            description: Number of objects that are rejected, or are still being deleted.
                             format: int64
                             type: integer
                           digest:
@@ -267,7 +271,7 @@ spec:
                             maxLength: 64
                             type: string
                           lines:
-                            description: The plan or outcome in detail, as lines for people.
+                            description: Human-readable details of the plan or the outcome.
                             items:
                               maxLength: 400
                               type: string
@@ -284,10 +288,10 @@ spec:
                         - objects
                         type: object
                       plan:
-                        description: A plan; nothing was written.
+                        description: The plan. No objects were written.
                         properties:
                           blocked:
-                            description: Number of objects that are refused, or still being deleted.
+                            description: Number of objects that are rejected, or are still being deleted.
                             format: int64
                             type: integer
                           digest:
@@ -295,7 +299,7 @@ spec:
                             maxLength: 64
                             type: string
                           lines:
-                            description: The plan or outcome in detail, as lines for people.
+                            description: Human-readable details of the plan or the outcome.
                             items:
                               maxLength: 400
                               type: string
@@ -313,11 +317,11 @@ spec:
                         type: object
                     type: object
                   stage:
-                    description: What the agent does at the moment.
+                    description: What the agent is currently doing.
                     maxLength: 64
                     type: string
                   startTime:
-                    description: When the agent began.
+                    description: When the agent started the task.
                     format: date-time
                     type: string
                   task:
@@ -344,17 +348,17 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
                 x-kubernetes-validations:
-                - message: attempt never decreases
+                - message: attempt must not decrease
                   rule: self.attempt >= oldSelf.attempt
               failure:
-                description: Why there is no plan, or no outcome.
+                description: Why the planning or the recovery failed.
                 properties:
                   message:
                     description: What happened and what to do about it.
                     maxLength: 4096
                     type: string
                   reason:
-                    description: One of the closed list of reasons.
+                    description: A machine-readable reason. The conditions reference lists all values.
                     maxLength: 64
                     type: string
                 required:
@@ -362,14 +366,14 @@ spec:
                 - reason
                 type: object
               observedGeneration:
-                description: Generation the operator last saw; -1 before the first time.
+                description: The generation that the operator last processed; -1 if it has not processed the object yet.
                 format: int64
                 type: integer
               outcome:
-                description: What was done.
+                description: What the recovery did.
                 properties:
                   blocked:
-                    description: Number of objects that are refused, or still being deleted.
+                    description: Number of objects that are rejected, or are still being deleted.
                     format: int64
                     type: integer
                   digest:
@@ -377,7 +381,7 @@ spec:
                     maxLength: 64
                     type: string
                   lines:
-                    description: The plan or outcome in detail, as lines for people.
+                    description: Human-readable details of the plan or the outcome.
                     items:
                       maxLength: 400
                       type: string
@@ -394,10 +398,10 @@ spec:
                 - objects
                 type: object
               plan:
-                description: What would be done.
+                description: What the recovery would do.
                 properties:
                   blocked:
-                    description: Number of objects that are refused, or still being deleted.
+                    description: Number of objects that are rejected, or are still being deleted.
                     format: int64
                     type: integer
                   digest:
@@ -405,7 +409,7 @@ spec:
                     maxLength: 64
                     type: string
                   lines:
-                    description: The plan or outcome in detail, as lines for people.
+                    description: Human-readable details of the plan or the outcome.
                     items:
                       maxLength: 400
                       type: string
@@ -427,7 +431,7 @@ spec:
                 type: string
             type: object
             x-kubernetes-validations:
-            - message: execution may only be written by the node, attempt and task of the current assignment
+            - message: execution must match the node, attempt and task of the current assignment
               rule: '!has(self.execution) || (has(oldSelf.execution) && self.execution == oldSelf.execution) || (self.execution.task == ''Import'' && self.execution.attempt == 0) || (has(self.assignment) && self.execution.nodeName == self.assignment.nodeName && self.execution.attempt == self.assignment.attempt && self.execution.task == self.assignment.task)'
         required:
         - spec

@@ -47,12 +47,12 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: 'A request to restore etcd: the whole cluster from a backup, or one member from the quorum. Nothing happens before its plan is approved. Write access to this kind equals cluster-admin.'
+        description: A request to restore the whole etcd cluster from a backup, or to repair one member from the other members. Nothing changes until the plan is approved. Write access to this kind is equivalent to cluster-admin.
         properties:
           spec:
             description: |-
-              A request to restore etcd: the whole cluster from a backup, or one member from the quorum. Nothing happens before
-              its plan is approved. Write access to this kind equals cluster-admin.
+              A request to restore the whole etcd cluster from a backup, or to repair one member from the other members. Nothing
+              changes until the plan is approved. Write access to this kind is equivalent to cluster-admin.
             properties:
               allowUnreadableData:
                 description: |-
@@ -61,28 +61,28 @@ spec:
                 type: boolean
               approval:
                 default: ''
-                description: Copy status.plan.approvalCode here to start the restore. Any other value starts nothing.
+                description: To start the restore, set this to the value of status.plan.approvalCode. Any other value does not start it.
                 maxLength: 64
                 type: string
               attempt:
                 default: 1
-                description: 'Raise it to run the same request again. Default: 1.'
+                description: 'Increase this number to run the same request again. Default: 1.'
                 format: int32
                 minimum: 1.0
                 type: integer
                 x-kubernetes-validations:
-                - message: attempt never decreases; raise it to run the same request again
+                - message: attempt must not decrease; increase it to run the same request again
                   reason: FieldValueForbidden
                   rule: self >= oldSelf
               cancel:
                 default: false
-                description: 'Cancels the restore; honoured until the masters have decided to commit or roll back. Default: false.'
+                description: 'Cancels the restore. This has no effect once the nodes have decided to commit or roll back. Default: false.'
                 type: boolean
               cluster:
                 description: Restores every member from a backup.
                 properties:
                   coordinationRef:
-                    description: Location through which the masters coordinate the restore; needed if the backup's location is ReadOnly.
+                    description: The location that the nodes use to coordinate the restore. Required if the backup's location is ReadOnly.
                     properties:
                       name:
                         description: Name of the object.
@@ -93,18 +93,20 @@ spec:
                     - name
                     type: object
                   decryption:
-                    description: Where the identity for an encrypted backup comes from.
+                    description: Where to find the private key (age identity) for an encrypted backup.
                     properties:
                       hostFile:
-                        description: A file on the masters, so that the key never enters the cluster.
+                        description: |-
+                          Path of a file on the control-plane nodes that contains the private key. Use this to keep the key out of the
+                          Kubernetes API.
                         maxLength: 1024
                         minLength: 1
                         type: string
                       identitySecretRef:
-                        description: A key of a Secret.
+                        description: The key of a Secret that contains the private key.
                         properties:
                           key:
-                            description: Key within it.
+                            description: Key in the ConfigMap or Secret.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -125,15 +127,15 @@ spec:
                     description: 'The backup to restore: set exactly one of backupRef, latest, archive.'
                     properties:
                       archive:
-                        description: An archive that need not have an EtcdBackup.
+                        description: A backup in a location, by its ID. It does not need to have an EtcdBackup.
                         properties:
                           backupId:
-                            description: The archive's backupId, as `lifeboat backup list` shows it.
+                            description: ID of the backup, as shown by `lifeboat backup list`.
                             maxLength: 64
                             minLength: 1
                             type: string
                           locationRef:
-                            description: The EtcdBackupLocation that holds the archive.
+                            description: The EtcdBackupLocation in which the backup is stored.
                             properties:
                               name:
                                 description: Name of the object.
@@ -148,7 +150,7 @@ spec:
                         - locationRef
                         type: object
                       backupRef:
-                        description: An EtcdBackup of this namespace, by name or by its backupId.
+                        description: An EtcdBackup in this namespace, by name or by backup ID.
                         properties:
                           name:
                             description: Name of the object.
@@ -159,7 +161,7 @@ spec:
                         - name
                         type: object
                       latest:
-                        description: The newest good backup of a schedule or in a location.
+                        description: The newest successful backup of a schedule or in a location.
                         properties:
                           locationRef:
                             description: Choose among the backups in this EtcdBackupLocation.
@@ -197,10 +199,14 @@ spec:
                       rule: '[has(self.backupRef), has(self.latest), has(self.archive)].exists_one(x, x)'
                   holdBeforeRelease:
                     default: false
-                    description: 'After the masters'' decision, and before any API server starts, wait for `lifeboat restore release`. Default: false.'
+                    description: |-
+                      Pause after the nodes have decided to commit, and before any API server starts, until you run `lifeboat restore
+                      release`. Default: false.
                     type: boolean
                   lost:
-                    description: Masters that are destroyed, or will be wiped before they are powered on. Every other known master takes part.
+                    description: |-
+                      Control-plane nodes that are destroyed, or that will be wiped before they are powered on again. All other known
+                      control-plane nodes take part in the restore.
                     items:
                       description: Name of a Kubernetes node.
                       maxLength: 253
@@ -212,8 +218,8 @@ spec:
                   restartKubelets:
                     default: ControlPlane
                     description: |-
-                      Which kubelets are restarted afterwards: ControlPlane (the masters'), All (also the workers', one after another)
-                      or None. Default: "ControlPlane".
+                      Which kubelets are restarted after the restore. ControlPlane: those of the control-plane nodes. All: also those
+                      of the worker nodes, one at a time. None: no kubelet is restarted. Default: "ControlPlane".
                     enum:
                     - ControlPlane
                     - None
@@ -222,8 +228,9 @@ spec:
                   safetyBackup:
                     default: Required
                     description: |-
-                      Whether the state about to be replaced is backed up first. Required: no restore without that, unless etcd no
-                      longer serves. BestEffort: tried once. Skip: not taken. Default: "Required".
+                      Whether the current state is backed up before it is replaced. Required: the restore does not continue without
+                      this backup, unless etcd is no longer serving requests. BestEffort: the backup is attempted once. Skip: no
+                      backup is taken. Default: "Required".
                     enum:
                     - Required
                     - BestEffort
@@ -233,18 +240,18 @@ spec:
                     default:
                       outageSeconds: 900
                       stageSeconds: 3600
-                    description: Time limits for staging the data and for the outage of the API.
+                    description: Timeouts for staging the data and for the outage of the Kubernetes API.
                     properties:
                       outageSeconds:
                         default: 900
-                        description: 'Longest time that the API may be down before the restore is rolled back, seconds. Default: 900.'
+                        description: 'Maximum time that the Kubernetes API may be down before the restore is rolled back, in seconds. Default: 900.'
                         format: int64
                         maximum: 86400.0
                         minimum: 60.0
                         type: integer
                       stageSeconds:
                         default: 3600
-                        description: 'Longest time to download the backup and put its data on each master''s disk, seconds. Default: 3600.'
+                        description: 'Timeout for downloading the backup and writing its data to each node''s disk, in seconds. Default: 3600.'
                         format: int64
                         maximum: 86400.0
                         minimum: 60.0
@@ -254,10 +261,10 @@ spec:
                 - from
                 type: object
               member:
-                description: Re-initialises one member from the quorum.
+                description: 'Repairs one member: it leaves the etcd cluster, and rejoins with the data of the other members.'
                 properties:
                   nodeName:
-                    description: The master whose member is re-initialised (the name of its Node).
+                    description: Name of the control-plane node whose member is repaired.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -269,7 +276,7 @@ spec:
             - message: set exactly one of cluster, member
               rule: has(self.cluster) != has(self.member)
             - fieldPath: .cluster
-              message: 'cluster is immutable: an EtcdRestore is one request; create a new one, or raise attempt to run this one again'
+              message: 'cluster is immutable: create a new EtcdRestore, or increase attempt to run this request again'
               reason: FieldValueForbidden
               rule: has(self.cluster) == has(oldSelf.cluster) && (!has(self.cluster) || self.cluster == oldSelf.cluster)
             - fieldPath: .member
@@ -277,29 +284,29 @@ spec:
               reason: FieldValueForbidden
               rule: has(self.member) == has(oldSelf.member) && (!has(self.member) || self.member == oldSelf.member)
             - fieldPath: .cancel
-              message: 'cancel cannot be taken back; raise attempt (with cancel: false) to run the request again'
+              message: 'cancel cannot be unset; to run the request again, increase attempt and set cancel: false'
               reason: FieldValueForbidden
               rule: '!oldSelf.cancel || self.cancel || self.attempt > oldSelf.attempt'
           status:
             default:
               observedGeneration: -1
-            description: What is known of a restore.
+            description: The observed state of a restore.
             properties:
               assignment:
-                description: Which master's agent the operator has asked to plan the restore or write its order.
+                description: The node whose agent the operator has assigned to plan or start the restore.
                 properties:
                   attempt:
-                    description: Counts the assignments of this object, from 1.
+                    description: Sequence number of this assignment for the object, starting at 1.
                     format: int32
                     minimum: 0.0
                     type: integer
                   nodeName:
-                    description: The master whose agent is to do the task.
+                    description: The control-plane node whose agent must perform the task.
                     maxLength: 253
                     minLength: 1
                     type: string
                   task:
-                    description: The task that the agent is to do.
+                    description: The task that the agent must perform.
                     enum:
                     - Backup
                     - Import
@@ -314,7 +321,7 @@ spec:
                     - Recover
                     type: string
                   time:
-                    description: When it was assigned.
+                    description: When the task was assigned.
                     format: date-time
                     type: string
                 required:
@@ -329,16 +336,16 @@ spec:
                 format: int32
                 type: integer
               backupId:
-                description: 'The backup: that of the plan, and in the end the one that the masters name.'
+                description: ID of the backup in the plan. After the restore, the ID that the nodes report.
                 maxLength: 64
                 type: string
               checks:
-                description: 'The checks behind the condition ClusterHealthy: for each, the worst result that any node reported.'
+                description: The checks that determine the ClusterHealthy condition. Each shows the worst result that any node reported.
                 items:
                   description: One check of the cluster.
                   properties:
                     fix:
-                      description: What to do about it.
+                      description: How to fix the problem.
                       maxLength: 1024
                       type: string
                     message:
@@ -361,7 +368,7 @@ spec:
                 maxItems: 16
                 type: array
               conditions:
-                description: Ready, PlanReady, Approved, Complete, Failed, RolledBack, ClusterHealthy, Undone.
+                description: Conditions of the types Ready, PlanReady, Approved, Complete, Failed, RolledBack, ClusterHealthy and Undone.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -402,11 +409,11 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               decision:
-                description: Commit or Rollback, once recorded.
+                description: 'The nodes'' decision, once it is recorded: Commit or Rollback.'
                 maxLength: 64
                 type: string
               execution:
-                description: Progress and result of that task, written by the agent.
+                description: Progress and result of the assigned task, written by the agent.
                 properties:
                   attempt:
                     description: The assignment's attempt.
@@ -418,33 +425,35 @@ spec:
                     format: int64
                     type: integer
                   bytesTotal:
-                    description: Bytes expected.
+                    description: Total number of bytes expected.
                     format: int64
                     type: integer
                   heartbeatTime:
-                    description: When the agent last reported. Judged by how long this stays unchanged, never against another clock.
+                    description: |-
+                      When the agent last reported. The operator checks how long this value stays unchanged, and does not compare it
+                      with its own clock.
                     format: date-time
                     type: string
                   nodeName:
-                    description: The master whose agent reports.
+                    description: The control-plane node whose agent wrote this report.
                     maxLength: 253
                     minLength: 1
                     type: string
                   result:
-                    description: Present once the task is over.
+                    description: The result. Set once the task has finished.
                     properties:
                       ended:
-                        description: 'Order for one member: how the re-initialisation ended.'
+                        description: 'Result of an Order task for a member repair: how the repair ended.'
                         properties:
                           message:
-                            description: The outcome, explained for people.
+                            description: Human-readable description of the outcome.
                             maxLength: 4096
                             type: string
                           rejoined:
-                            description: True if the member rejoined as a new member; false if its old data is in place.
+                            description: True if the member rejoined as a new member. False if it still has its old data.
                             type: boolean
                           restoreId:
-                            description: Identity of the run.
+                            description: ID of the repair.
                             maxLength: 64
                             type: string
                         required:
@@ -460,7 +469,7 @@ spec:
                             maxLength: 4096
                             type: string
                           reason:
-                            description: One of the closed list of reasons.
+                            description: A machine-readable reason. The conditions reference lists all values.
                             maxLength: 64
                             type: string
                         required:
@@ -468,15 +477,17 @@ spec:
                         - reason
                         type: object
                       member:
-                        description: 'Plan for one member: what its agent found out.'
+                        description: 'Result of a Plan task for a member repair: the information that the member''s agent collected.'
                         properties:
                           findings:
                             description: Blockers and warnings for the plan.
                             items:
-                              description: Something that speaks against a restore, or is to be known before it is approved.
+                              description: A blocker or a warning in a plan.
                               properties:
                                 kind:
-                                  description: Kind of the blocker or warning. A kind that the operator does not know, from a newer agent, is a blocker.
+                                  description: |-
+                                    Kind of the blocker or warning. If a newer agent reports a kind that the operator does not know, the operator
+                                    treats it as a blocker.
                                   maxLength: 64
                                   type: string
                                 message:
@@ -490,23 +501,23 @@ spec:
                             maxItems: 64
                             type: array
                           master:
-                            description: The master whose member would be re-initialised.
+                            description: The control-plane node whose member would be repaired.
                             properties:
                               name:
-                                description: Name of its member.
+                                description: Name of the node's etcd member.
                                 maxLength: 253
                                 type: string
                               nodeName:
-                                description: Name of the master's Node.
+                                description: Name of the control-plane node.
                                 maxLength: 253
                                 minLength: 1
                                 type: string
                               peerURL:
-                                description: The URL at which the other members reach its member.
+                                description: The URL at which the other members reach this member.
                                 maxLength: 512
                                 type: string
                               platform:
-                                description: Kind of control plane.
+                                description: Type of control plane.
                                 maxLength: 64
                                 type: string
                               version:
@@ -521,43 +532,43 @@ spec:
                             - version
                             type: object
                           member:
-                            description: The member's state, and whether the others keep quorum without it.
+                            description: The member's state, and whether the other members have quorum without it.
                             properties:
                               databaseSize:
-                                description: Size of the database that it gets from the others.
+                                description: Size of the database that the member will receive from the other members.
                                 maxLength: 32
                                 x-kubernetes-int-or-string: true
                                 x-kubernetes-validations:
-                                - message: write a size as a quantity, such as 512Mi or 8Gi (no space, no "GB")
+                                - message: a size must be a Kubernetes quantity, such as 512Mi or 8Gi (no space, no "GB")
                                   rule: isQuantity(string(self)) && !quantity(string(self)).isLessThan(quantity('0'))
-                                - message: 'm means thousandths: write 10M or 10Mi for ten million bytes'
+                                - message: the suffix m means thousandths of a byte; for ten megabytes, write 10M or 10Mi
                                   rule: '!string(self).matches(''[mun]$'')'
                               free:
-                                description: Free space on the file system of its data directory.
+                                description: Free space on the file system of the member's data directory.
                                 maxLength: 32
                                 x-kubernetes-int-or-string: true
                                 x-kubernetes-validations:
-                                - message: write a size as a quantity, such as 512Mi or 8Gi (no space, no "GB")
+                                - message: a size must be a Kubernetes quantity, such as 512Mi or 8Gi (no space, no "GB")
                                   rule: isQuantity(string(self)) && !quantity(string(self)).isLessThan(quantity('0'))
-                                - message: 'm means thousandths: write 10M or 10Mi for ten million bytes'
+                                - message: the suffix m means thousandths of a byte; for ten megabytes, write 10M or 10Mi
                                   rule: '!string(self).matches(''[mun]$'')'
                               memberId:
-                                description: Its id now, 16 hex digits; absent where etcd does not list it.
+                                description: The member's current ID, as 16 hex digits. Absent if etcd does not list the member.
                                 maxLength: 64
                                 type: string
                               nodeName:
-                                description: The master whose member it is.
+                                description: The control-plane node on which the member runs.
                                 maxLength: 253
                                 minLength: 1
                                 type: string
                               quorum:
                                 default: ''
-                                description: How many members vote and how many are needed for quorum, for people.
+                                description: Human-readable description of how many members vote, and how many are needed for quorum.
                                 maxLength: 1024
                                 type: string
                               state:
                                 default: ''
-                                description: The member's current state, for people.
+                                description: Human-readable description of the member's current state.
                                 maxLength: 1024
                                 type: string
                             required:
@@ -568,14 +579,14 @@ spec:
                         - member
                         type: object
                       order:
-                        description: 'Order: the order that the masters carry out.'
+                        description: 'Result of an Order task: the restore request that the nodes perform.'
                         properties:
                           bumpTo:
                             description: The revision from which the restored cluster continues.
                             format: int64
                             type: integer
                           restoreId:
-                            description: Identity of the restore.
+                            description: ID of the restore.
                             maxLength: 64
                             type: string
                         required:
@@ -583,13 +594,13 @@ spec:
                         - restoreId
                         type: object
                       plan:
-                        description: 'Plan: what the agent found out.'
+                        description: 'Result of a Plan task: the information that the agent collected.'
                         properties:
                           backup:
-                            description: The backup, as its manifest says.
+                            description: The backup, as described by its `manifest.json`.
                             properties:
                               backupId:
-                                description: 'The backupId: the name of the archive in its location.'
+                                description: ID of the backup, which is its name in the location.
                                 maxLength: 64
                                 type: string
                               cluster:
@@ -599,16 +610,16 @@ spec:
                                 type: string
                               contentHash:
                                 default: ''
-                                description: contentHash of the snapshot; empty where it was never verified.
+                                description: The snapshot's contentHash. Empty if the backup was never verified.
                                 maxLength: 128
                                 type: string
                               location:
                                 default: ''
-                                description: Name of the EtcdBackupLocation that holds it.
+                                description: Name of the EtcdBackupLocation in which the backup is stored.
                                 maxLength: 253
                                 type: string
                               revision:
-                                description: Newest revision in it.
+                                description: Newest revision in the backup.
                                 format: int64
                                 type: integer
                               sha256:
@@ -616,7 +627,7 @@ spec:
                                 maxLength: 64
                                 type: string
                               time:
-                                description: When it was taken.
+                                description: When the backup was taken.
                                 format: date-time
                                 type: string
                             required:
@@ -625,24 +636,26 @@ spec:
                             - sha256
                             type: object
                           changes:
-                            description: What changed since the backup, by resource; empty if it could not be compared, which a finding then says.
+                            description: |-
+                              What changed since the backup, by resource. Empty if the comparison was not possible, in which case there is a
+                              warning.
                             items:
                               description: Changes of one resource since the backup.
                               properties:
                                 created:
-                                  description: Objects that would vanish.
+                                  description: Number of objects that were created since the backup. The restore removes them.
                                   format: int64
                                   type: integer
                                 deleted:
-                                  description: Objects that would come back.
+                                  description: Number of objects that were deleted since the backup. The restore re-creates them.
                                   format: int64
                                   type: integer
                                 modified:
-                                  description: Objects that would go back to an older state.
+                                  description: Number of objects that were modified since the backup. The restore reverts them.
                                   format: int64
                                   type: integer
                                 resource:
-                                  description: Such as `deployments`.
+                                  description: Name of the resource, such as `deployments`.
                                   maxLength: 253
                                   type: string
                               required:
@@ -654,20 +667,22 @@ spec:
                             maxItems: 500
                             type: array
                           clusterId:
-                            description: etcd's cluster id now, 16 hex digits.
+                            description: etcd's current cluster ID, as 16 hex digits.
                             maxLength: 64
                             type: string
                           etcdVersion:
-                            description: Version of the etcd that was backed up.
+                            description: Version of etcd when the backup was taken.
                             maxLength: 64
                             type: string
                           findings:
                             description: Blockers and warnings for the plan.
                             items:
-                              description: Something that speaks against a restore, or is to be known before it is approved.
+                              description: A blocker or a warning in a plan.
                               properties:
                                 kind:
-                                  description: Kind of the blocker or warning. A kind that the operator does not know, from a newer agent, is a blocker.
+                                  description: |-
+                                    Kind of the blocker or warning. If a newer agent reports a kind that the operator does not know, the operator
+                                    treats it as a blocker.
                                   maxLength: 64
                                   type: string
                                 message:
@@ -681,20 +696,20 @@ spec:
                             maxItems: 64
                             type: array
                           members:
-                            description: Members of the running cluster, as etcd lists them; without versions.
+                            description: Members of the running cluster, as listed by etcd, without their versions.
                             items:
                               description: A member, as etcd lists it.
                               properties:
                                 isLearner:
                                   default: false
-                                  description: Whether it is a learner.
+                                  description: Whether the member is a learner.
                                   type: boolean
                                 name:
-                                  description: Its name; empty for one that was added and never started.
+                                  description: Name of the member. Empty if it was added but never started.
                                   maxLength: 253
                                   type: string
                                 peerURLs:
-                                  description: Its peer URLs.
+                                  description: Peer URLs of the member.
                                   items:
                                     maxLength: 512
                                     type: string
@@ -707,17 +722,17 @@ spec:
                             maxItems: 9
                             type: array
                           persistentVolumes:
-                            description: Volumes that need a restore of their own.
+                            description: Persistent volumes that were created or deleted since the backup. Their contents must be restored separately.
                             properties:
                               missingAfter:
-                                description: 'PersistentVolumes created since the backup: their objects will be missing after the restore.'
+                                description: PersistentVolumes that were created since the backup. Their objects will be missing after the restore.
                                 items:
                                   maxLength: 253
                                   type: string
                                 maxItems: 500
                                 type: array
                               reappear:
-                                description: 'PersistentVolumes deleted since the backup: their objects will reappear.'
+                                description: PersistentVolumes that were deleted since the backup. Their objects will exist again after the restore.
                                 items:
                                   maxLength: 253
                                   type: string
@@ -727,14 +742,16 @@ spec:
                           revertedSettings:
                             description: Lifeboat's own settings that the restore reverts.
                             items:
-                              description: A setting that differs between the cluster and the backup. Never holds a value of a Secret.
+                              description: A setting that differs between the cluster and the backup. It never contains the value of a Secret.
                               properties:
                                 current:
-                                  description: The value now, for people.
+                                  description: The current value, in human-readable form.
                                   maxLength: 300
                                   type: string
                                 field:
-                                  description: Path of the field, such as spec.retention.keepLast; absent if the whole object vanishes or comes back.
+                                  description: |-
+                                    Path of the field, such as spec.retention.keepLast. Absent if the restore removes or re-creates the whole
+                                    object.
                                   maxLength: 300
                                   type: string
                                 object:
@@ -742,7 +759,7 @@ spec:
                                   maxLength: 300
                                   type: string
                                 restored:
-                                  description: The value after the restore, for people.
+                                  description: The value after the restore, in human-readable form.
                                   maxLength: 300
                                   type: string
                               required:
@@ -757,20 +774,24 @@ spec:
                             format: int64
                             type: integer
                           sizeBytes:
-                            description: Size of the snapshot, bytes.
+                            description: Size of the snapshot, in bytes.
                             format: int64
                             type: integer
                           time:
-                            description: When the agent looked.
+                            description: When the agent collected this information.
                             format: date-time
                             type: string
                           warnings:
-                            description: More warnings for the plan. An older operator ignores these, whereas an unknown kind in findings blocks.
+                            description: |-
+                              Additional warnings for the plan. An older operator ignores these, whereas it treats an unknown kind in findings
+                              as a blocker.
                             items:
-                              description: Something that speaks against a restore, or is to be known before it is approved.
+                              description: A blocker or a warning in a plan.
                               properties:
                                 kind:
-                                  description: Kind of the blocker or warning. A kind that the operator does not know, from a newer agent, is a blocker.
+                                  description: |-
+                                    Kind of the blocker or warning. If a newer agent reports a kind that the operator does not know, the operator
+                                    treats it as a blocker.
                                   maxLength: 64
                                   type: string
                                 message:
@@ -793,11 +814,11 @@ spec:
                         type: object
                     type: object
                   stage:
-                    description: What the agent does at the moment.
+                    description: What the agent is currently doing.
                     maxLength: 64
                     type: string
                   startTime:
-                    description: When the agent began.
+                    description: When the agent started the task.
                     format: date-time
                     type: string
                   task:
@@ -824,28 +845,28 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
                 x-kubernetes-validations:
-                - message: attempt never decreases
+                - message: attempt must not decrease
                   rule: self.attempt >= oldSelf.attempt
               kind:
-                description: Cluster (all masters) or Member (one member).
+                description: Cluster for a restore of all members, or Member for the repair of one member.
                 maxLength: 64
                 type: string
               nodes:
-                description: Progress of each master, written by its agent.
+                description: Progress of each control-plane node, written by its agent.
                 items:
-                  description: How far one master is.
+                  description: Progress of one control-plane node.
                   properties:
                     message:
-                      description: Details of that step, for people.
+                      description: Human-readable details of the current step.
                       maxLength: 4096
                       type: string
                     nodeName:
-                      description: Name of the master's Node.
+                      description: Name of the control-plane node.
                       maxLength: 253
                       minLength: 1
                       type: string
                     step:
-                      description: The step of the restore that this master is at.
+                      description: The current step of the restore on this node.
                       maxLength: 64
                       type: string
                     time:
@@ -861,33 +882,33 @@ spec:
                 - nodeName
                 x-kubernetes-list-type: map
               nodesReady:
-                description: How many of the masters that take part have reported, such as "2/3".
+                description: How many of the participating nodes have reported, such as "2/3".
                 maxLength: 64
                 type: string
               observedGeneration:
-                description: Generation the operator last saw; -1 before the first time.
+                description: The generation that the operator last processed; -1 if it has not processed the object yet.
                 format: int64
                 type: integer
               outageSeconds:
-                description: How long the API was down, seconds.
+                description: How long the Kubernetes API was down, in seconds.
                 format: int64
                 type: integer
               phase:
-                description: Summary for people.
+                description: Human-readable summary of the state.
                 maxLength: 64
                 type: string
               plan:
-                description: What the restore would do. Read it before you approve.
+                description: What the restore would do. Review the plan before you approve it.
                 properties:
                   approvalCode:
-                    description: Copy it into spec.approval to start.
+                    description: To start the restore, copy this value to spec.approval.
                     maxLength: 64
                     type: string
                   backup:
                     description: The backup that would be restored.
                     properties:
                       backupId:
-                        description: 'The backupId: the name of the archive in its location.'
+                        description: ID of the backup, which is its name in the location.
                         maxLength: 64
                         type: string
                       cluster:
@@ -897,16 +918,16 @@ spec:
                         type: string
                       contentHash:
                         default: ''
-                        description: contentHash of the snapshot; empty where it was never verified.
+                        description: The snapshot's contentHash. Empty if the backup was never verified.
                         maxLength: 128
                         type: string
                       location:
                         default: ''
-                        description: Name of the EtcdBackupLocation that holds it.
+                        description: Name of the EtcdBackupLocation in which the backup is stored.
                         maxLength: 253
                         type: string
                       revision:
-                        description: Newest revision in it.
+                        description: Newest revision in the backup.
                         format: int64
                         type: integer
                       sha256:
@@ -914,7 +935,7 @@ spec:
                         maxLength: 64
                         type: string
                       time:
-                        description: When it was taken.
+                        description: When the backup was taken.
                         format: date-time
                         type: string
                     required:
@@ -923,7 +944,7 @@ spec:
                     - sha256
                     type: object
                   blockers:
-                    description: 'What must be fixed before the plan can be approved, each as `Kind: message`.'
+                    description: 'Problems that you must fix before the plan can be approved, each as `Kind: message`.'
                     items:
                       maxLength: 1024
                       type: string
@@ -939,19 +960,19 @@ spec:
                       description: Changes of one resource since the backup.
                       properties:
                         created:
-                          description: Objects that would vanish.
+                          description: Number of objects that were created since the backup. The restore removes them.
                           format: int64
                           type: integer
                         deleted:
-                          description: Objects that would come back.
+                          description: Number of objects that were deleted since the backup. The restore re-creates them.
                           format: int64
                           type: integer
                         modified:
-                          description: Objects that would go back to an older state.
+                          description: Number of objects that were modified since the backup. The restore reverts them.
                           format: int64
                           type: integer
                         resource:
-                          description: Such as `deployments`.
+                          description: Name of the resource, such as `deployments`.
                           maxLength: 253
                           type: string
                       required:
@@ -963,14 +984,14 @@ spec:
                     maxItems: 500
                     type: array
                   dataLoss:
-                    description: The span of time and revisions whose changes the restore undoes.
+                    description: The time range and the number of revisions whose changes the restore reverts.
                     properties:
                       from:
                         description: Time of the backup.
                         format: date-time
                         type: string
                       revisions:
-                        description: Number of revisions between the backup and the plan, without those that restores skipped.
+                        description: Number of revisions between the backup and the plan, excluding those that earlier restores skipped.
                         format: int64
                         type: integer
                       to:
@@ -981,38 +1002,38 @@ spec:
                     - revisions
                     type: object
                   diskNeeded:
-                    description: Free space needed on each master's file system for etcd's data.
+                    description: Free space that each node needs on the file system of etcd's data directory.
                     maxLength: 32
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
-                    - message: write a size as a quantity, such as 512Mi or 8Gi (no space, no "GB")
+                    - message: a size must be a Kubernetes quantity, such as 512Mi or 8Gi (no space, no "GB")
                       rule: isQuantity(string(self)) && !quantity(string(self)).isLessThan(quantity('0'))
-                    - message: 'm means thousandths: write 10M or 10Mi for ten million bytes'
+                    - message: the suffix m means thousandths of a byte; for ten megabytes, write 10M or 10Mi
                       rule: '!string(self).matches(''[mun]$'')'
                   estimatedOutageSeconds:
-                    description: Estimate of how long the API will be down, seconds.
+                    description: Estimate of how long the Kubernetes API will be down, in seconds.
                     format: int64
                     type: integer
                   lost:
-                    description: The masters that were declared lost, and do not take part.
+                    description: The control-plane nodes that were declared lost, and do not take part in the restore.
                     items:
-                      description: A master of a plan.
+                      description: A control-plane node in a plan.
                       properties:
                         name:
-                          description: Name of its member.
+                          description: Name of the node's etcd member.
                           maxLength: 253
                           type: string
                         nodeName:
-                          description: Name of the master's Node.
+                          description: Name of the control-plane node.
                           maxLength: 253
                           minLength: 1
                           type: string
                         peerURL:
-                          description: The URL at which the other members reach its member.
+                          description: The URL at which the other members reach this member.
                           maxLength: 512
                           type: string
                         platform:
-                          description: Kind of control plane.
+                          description: Type of control plane.
                           maxLength: 64
                           type: string
                         version:
@@ -1029,68 +1050,68 @@ spec:
                     maxItems: 9
                     type: array
                   member:
-                    description: The one member that is to be re-initialised, where no backup is restored.
+                    description: The member that would be repaired. Set only for a member repair, which does not use a backup.
                     properties:
                       databaseSize:
-                        description: Size of the database that it gets from the others.
+                        description: Size of the database that the member will receive from the other members.
                         maxLength: 32
                         x-kubernetes-int-or-string: true
                         x-kubernetes-validations:
-                        - message: write a size as a quantity, such as 512Mi or 8Gi (no space, no "GB")
+                        - message: a size must be a Kubernetes quantity, such as 512Mi or 8Gi (no space, no "GB")
                           rule: isQuantity(string(self)) && !quantity(string(self)).isLessThan(quantity('0'))
-                        - message: 'm means thousandths: write 10M or 10Mi for ten million bytes'
+                        - message: the suffix m means thousandths of a byte; for ten megabytes, write 10M or 10Mi
                           rule: '!string(self).matches(''[mun]$'')'
                       free:
-                        description: Free space on the file system of its data directory.
+                        description: Free space on the file system of the member's data directory.
                         maxLength: 32
                         x-kubernetes-int-or-string: true
                         x-kubernetes-validations:
-                        - message: write a size as a quantity, such as 512Mi or 8Gi (no space, no "GB")
+                        - message: a size must be a Kubernetes quantity, such as 512Mi or 8Gi (no space, no "GB")
                           rule: isQuantity(string(self)) && !quantity(string(self)).isLessThan(quantity('0'))
-                        - message: 'm means thousandths: write 10M or 10Mi for ten million bytes'
+                        - message: the suffix m means thousandths of a byte; for ten megabytes, write 10M or 10Mi
                           rule: '!string(self).matches(''[mun]$'')'
                       memberId:
-                        description: Its id now, 16 hex digits; absent where etcd does not list it.
+                        description: The member's current ID, as 16 hex digits. Absent if etcd does not list the member.
                         maxLength: 64
                         type: string
                       nodeName:
-                        description: The master whose member it is.
+                        description: The control-plane node on which the member runs.
                         maxLength: 253
                         minLength: 1
                         type: string
                       quorum:
                         default: ''
-                        description: How many members vote and how many are needed for quorum, for people.
+                        description: Human-readable description of how many members vote, and how many are needed for quorum.
                         maxLength: 1024
                         type: string
                       state:
                         default: ''
-                        description: The member's current state, for people.
+                        description: Human-readable description of the member's current state.
                         maxLength: 1024
                         type: string
                     required:
                     - nodeName
                     type: object
                   members:
-                    description: The masters that take part.
+                    description: The control-plane nodes that take part in the restore.
                     items:
-                      description: A master of a plan.
+                      description: A control-plane node in a plan.
                       properties:
                         name:
-                          description: Name of its member.
+                          description: Name of the node's etcd member.
                           maxLength: 253
                           type: string
                         nodeName:
-                          description: Name of the master's Node.
+                          description: Name of the control-plane node.
                           maxLength: 253
                           minLength: 1
                           type: string
                         peerURL:
-                          description: The URL at which the other members reach its member.
+                          description: The URL at which the other members reach this member.
                           maxLength: 512
                           type: string
                         platform:
-                          description: Kind of control plane.
+                          description: Type of control plane.
                           maxLength: 64
                           type: string
                         version:
@@ -1111,17 +1132,17 @@ spec:
                     maxLength: 64
                     type: string
                   persistentVolumes:
-                    description: Volumes that need a restore of their own.
+                    description: Persistent volumes that were created or deleted since the backup. Their contents must be restored separately.
                     properties:
                       missingAfter:
-                        description: 'PersistentVolumes created since the backup: their objects will be missing after the restore.'
+                        description: PersistentVolumes that were created since the backup. Their objects will be missing after the restore.
                         items:
                           maxLength: 253
                           type: string
                         maxItems: 500
                         type: array
                       reappear:
-                        description: 'PersistentVolumes deleted since the backup: their objects will reappear.'
+                        description: PersistentVolumes that were deleted since the backup. Their objects will exist again after the restore.
                         items:
                           maxLength: 253
                           type: string
@@ -1131,14 +1152,16 @@ spec:
                   revertedSettings:
                     description: Lifeboat's own settings that the restore reverts.
                     items:
-                      description: A setting that differs between the cluster and the backup. Never holds a value of a Secret.
+                      description: A setting that differs between the cluster and the backup. It never contains the value of a Secret.
                       properties:
                         current:
-                          description: The value now, for people.
+                          description: The current value, in human-readable form.
                           maxLength: 300
                           type: string
                         field:
-                          description: Path of the field, such as spec.retention.keepLast; absent if the whole object vanishes or comes back.
+                          description: |-
+                            Path of the field, such as spec.retention.keepLast. Absent if the restore removes or re-creates the whole
+                            object.
                           maxLength: 300
                           type: string
                         object:
@@ -1146,7 +1169,7 @@ spec:
                           maxLength: 300
                           type: string
                         restored:
-                          description: The value after the restore, for people.
+                          description: The value after the restore, in human-readable form.
                           maxLength: 300
                           type: string
                       required:
@@ -1157,7 +1180,7 @@ spec:
                     maxItems: 200
                     type: array
                   warnings:
-                    description: 'What to know before approving, each as `Kind: message`.'
+                    description: 'Warnings to review before you approve the plan, each as `Kind: message`.'
                     items:
                       maxLength: 1024
                       type: string
@@ -1165,7 +1188,7 @@ spec:
                     type: array
                 type: object
               restoreId:
-                description: Identity of the restore, the same for a re-created object.
+                description: ID of the restore. It stays the same if the object is re-created.
                 maxLength: 64
                 type: string
               restoredRevision:
@@ -1176,23 +1199,23 @@ spec:
                 description: The backup of the state that this restore replaced. `kubectl lifeboat restore undo` restores it.
                 properties:
                   backupId:
-                    description: Its backupId.
+                    description: ID of the safety backup.
                     maxLength: 64
                     type: string
                   encrypted:
-                    description: Whether an undo needs an age identity.
+                    description: Whether the safety backup is encrypted, so that an undo needs the private key (age identity).
                     type: boolean
                   location:
-                    description: Name of the location that stores it; absent if version 0.2 or older took it.
+                    description: Name of the location in which the safety backup is stored. Absent if it was taken by version 0.2 or older.
                     maxLength: 253
                     type: string
                   nodeName:
-                    description: The node that took it. `lifeboat restore undo` runs there.
+                    description: The node that took the safety backup. Run `lifeboat restore undo` on this node.
                     maxLength: 253
                     minLength: 1
                     type: string
                   replacedCluster:
-                    description: UID of the cluster that it belongs to, if the restore replaced that cluster with another one.
+                    description: UID of the cluster that the safety backup belongs to, if the restore replaced that cluster with another one.
                     maxLength: 64
                     type: string
                 required:
@@ -1200,38 +1223,40 @@ spec:
                 - nodeName
                 type: object
               step:
-                description: The step that the restore is at, such as "4/10 Quiesce".
+                description: The current step of the restore, such as "4/10 Quiesce".
                 maxLength: 64
                 type: string
               workers:
-                description: Whether the worker nodes came back after the restore.
+                description: Whether the worker nodes reconnected after the restore.
                 properties:
                   back:
                     description: Number of workers whose Node leases are being renewed again.
                     format: int32
                     type: integer
                   restarts:
-                    description: Progress of restarting the workers' kubelets, if that was requested and the operator may do it.
+                    description: |-
+                      Progress of restarting the workers' kubelets. Set only if the restart was requested and the operator is allowed
+                      to perform it.
                     properties:
                       completionTime:
                         description: When the restarts ended.
                         format: date-time
                         type: string
                       nodeName:
-                        description: The worker whose kubelet is being restarted, or was last.
+                        description: The worker whose kubelet is being restarted, or was restarted last.
                         maxLength: 253
                         minLength: 1
                         type: string
                       problem:
-                        description: Why the restarts ended before every worker was handled.
+                        description: Why the restarts stopped before all workers were handled.
                         maxLength: 1024
                         type: string
                       restarted:
-                        description: Number of workers that came back after their kubelet was restarted.
+                        description: Number of workers that reconnected after their kubelet was restarted.
                         format: int32
                         type: integer
                       skipped:
-                        description: Workers that were skipped because they were silent or not Ready; the first fifty.
+                        description: The first 50 workers that were skipped because they were not reporting or not Ready.
                         items:
                           description: Name of a Kubernetes node.
                           maxLength: 253
@@ -1240,14 +1265,14 @@ spec:
                         maxItems: 50
                         type: array
                       startTime:
-                        description: When that worker's restart began; absent once it is over.
+                        description: When that worker's restart began. Absent once it has finished.
                         format: date-time
                         type: string
                     required:
                     - restarted
                     type: object
                   silent:
-                    description: Workers whose Node leases are not being renewed; the first fifty.
+                    description: The first 50 workers whose Node leases are not being renewed.
                     items:
                       description: Name of a Kubernetes node.
                       maxLength: 253
@@ -1265,7 +1290,7 @@ spec:
                 type: object
             type: object
             x-kubernetes-validations:
-            - message: execution may only be written by the node, attempt and task of the current assignment
+            - message: execution must match the node, attempt and task of the current assignment
               rule: '!has(self.execution) || (has(oldSelf.execution) && self.execution == oldSelf.execution) || (self.execution.task == ''Import'' && self.execution.attempt == 0) || (has(self.assignment) && self.execution.nodeName == self.assignment.nodeName && self.execution.attempt == self.assignment.attempt && self.execution.task == self.assignment.task)'
         required:
         - spec
