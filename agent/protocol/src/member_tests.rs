@@ -57,7 +57,7 @@ fn refusals_name_the_arithmetic() {
     let words = refused(own, &[HEALTHY, SICK]);
     assert_eq!(words, "1 of the 2 other voting members are healthy, but 2 are needed for quorum in a cluster of 3");
     assert!(refused(own, &[HEALTHY]).contains("a cluster of one or two members always loses quorum"));
-    assert!(refused(own, &[]).contains("restore it from a backup"));
+    assert!(refused(own, &[]).contains("a cluster of one or two members always loses quorum"));
     assert!(refused(own, &[HEALTHY, HEALTHY, SICK, SICK]).contains("3 are needed for quorum in a cluster of 5"));
     assert!(
         refused(own, &[HEALTHY, HEALTHY, PeerHealth { learner: true, ..HEALTHY }])

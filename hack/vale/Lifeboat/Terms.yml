@@ -33,7 +33,7 @@ swap:
   programs?(?!\s+code): binary or command
   rights: permissions
   missing\s+right: missing permission
-  (?:an|no)\s+order(?!\.json|\s+(?:file|of|in|that)\b): a restore request
+  (?:an|no)\s+order(?!\.json|\s+(?:file|task|of|in|that)\b): a restore request
   of\s+before: earlier
   for\s+want\s+of: because of a missing
   hinder(?:s|ed)?: block

@@ -145,7 +145,7 @@ fn people_on_a_master_are_warned_of_what_an_object_warns_of() {
     for (kind, words) in [
         ("KeysDiffer", "encryption configuration"),
         ("KeysDiffer", "service-account keys"),
-        ("VersionMismatch", "the backup is of etcd 3.7.0, and the masters run 3.6"),
+        ("VersionMismatch", "taken with etcd 3.7.0, but the control-plane nodes run 3.6"),
         ("NoRoom", "m0: "),
         ("OldBackup", "4d3h old"),
         ("NearQuota", "--quota-backend-bytes"),

@@ -42,7 +42,7 @@ async fn a_master_on_which_a_restore_from_a_file_waits_joins_no_other() {
 async fn a_master_whose_certificates_have_ended_joins_nothing_and_names_them() {
     let end = |root: &std::path::Path| std::fs::write(root.join("etc/kubernetes/pki/etcd/server.crt"), ENDED).unwrap();
     let words = joined(OWN, end).await.unwrap_err();
-    let expected = ["/etc/kubernetes/pki/etcd/server.crt ended at 2021", "kubeadm certs renew all"];
+    let expected = ["/etc/kubernetes/pki/etcd/server.crt expired at 2021", "kubeadm certs renew all"];
     assert!(expected.iter().all(|part| words.contains(part)), "{words}");
 }
 
