@@ -15,7 +15,7 @@ use crate::download;
 use crate::failure::CommandFailure;
 use crate::open::run_open;
 use crate::output::CommandAnswer;
-use selection::connect_to_backup;
+use selection::{BackupPurpose, connect_to_backup};
 
 pub async fn run_backup_command(
     connection: &ConnectionArguments,
@@ -27,20 +27,19 @@ pub async fn run_backup_command(
         BackupCommand::Create(arguments) => create::run_create(&installed().await?, &arguments).await,
         BackupCommand::List(arguments) => list::run_list(&installed().await?, &arguments).await,
         BackupCommand::Describe { selector, output } => {
-            let (cluster, backup) = connect_to_backup(connection, &selector).await?;
+            let (cluster, backup) = connect_to_backup(connection, &selector, BackupPurpose::Use).await?;
             describe::run_describe(&cluster, &backup, output, width).await
         }
         BackupCommand::Verify(arguments) => {
-            let (cluster, backup) = connect_to_backup(connection, &arguments.selector).await?;
+            let (cluster, backup) = connect_to_backup(connection, &arguments.selector, BackupPurpose::Verify).await?;
             download::run_verify(&cluster, &backup, &arguments).await
         }
         BackupCommand::Download(arguments) => {
-            let (cluster, backup) = connect_to_backup(connection, &arguments.selector).await?;
+            let (cluster, backup) = connect_to_backup(connection, &arguments.selector, BackupPurpose::Use).await?;
             download::run_download(&cluster, &backup, &arguments).await
         }
         BackupCommand::Delete { selector, confirmation } => {
-            let (cluster, backup) = connect_to_backup(connection, &selector).await?;
-            delete::run_delete(&cluster, &backup, confirmation, width).await
+            delete::run_delete(connection, &selector, confirmation, width).await
         }
         BackupCommand::Pin(arguments) => pin::run_pin(connection, &arguments, Spelling::Current).await,
         BackupCommand::Unpin(selector) => pin::run_unpin(connection, &selector, Spelling::Current).await,

@@ -73,6 +73,15 @@ pub struct ConnectionArguments {
     pub cache: ConnectionCache,
 }
 
+impl ConnectionArguments {
+    /// The flags that a suggested command needs to reach the same cluster, each after a space.
+    pub fn cluster_flags(&self) -> String {
+        let kubeconfig = self.kubeconfig.as_ref().map(|path| path.display().to_string());
+        let flags = [("--kubeconfig", kubeconfig), ("--context", self.context.clone())].into_iter();
+        flags.filter_map(|(flag, value)| Some(format!(" {flag} {}", elsewhere::shell_word(&value?)))).collect()
+    }
+}
+
 /// The longest time that any request may take.
 pub const LONGEST_REQUEST: Duration = Duration::from_secs(60);
 

@@ -4,7 +4,7 @@ use std::io::Write;
 
 use jiff::Timestamp;
 
-use crate::backup::selection::connect_to_backup_name;
+use crate::backup::selection::{BackupPurpose, connect_to_backup_name};
 use crate::cli::{ConnectionArguments, OpenBackupArguments, Spelling};
 use crate::failure::CommandFailure;
 use crate::opening::{BackupAccess, OpeningOptions};
@@ -17,7 +17,7 @@ pub async fn run_open(
     spelling: Spelling,
 ) -> Result<CommandAnswer, CommandFailure> {
     let OpenBackupArguments { selector, lifetime, identity, master } = arguments;
-    let (_, backup) = connect_to_backup_name(connection, selector, spelling).await?;
+    let (_, backup) = connect_to_backup_name(connection, selector, spelling, BackupPurpose::Use).await?;
     let options = OpeningOptions { identity: identity.clone(), close_after: *lifetime, master: master.clone() };
     let mut access = BackupAccess::open(connection, &backup, &options).await?;
     // From here on a signal must not end the process before the file is removed.

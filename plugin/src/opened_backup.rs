@@ -8,7 +8,7 @@ use lifeboat_cli::selector::BackupSelector;
 use lifeboat_recovery::cluster_objects::ClusterObjects;
 use lifeboat_recovery::two_clusters::{TwoClusters, discover_backup};
 
-use crate::backup::selection::connect_to_backup_name;
+use crate::backup::selection::{BackupPurpose, connect_to_backup_name};
 use crate::cli::{ConnectionArguments, ObjectSelection, Spelling};
 use crate::connection::{connect, connect_by, read_kubeconfig};
 use crate::failure::CommandFailure;
@@ -36,7 +36,7 @@ pub async fn resolve_backups(
     let connection = ConnectionArguments { namespace: None, ..connection.clone() };
     let mut names = Vec::new();
     for backup in backups {
-        names.push(connect_to_backup_name(&connection, backup, spelling).await?.1);
+        names.push(connect_to_backup_name(&connection, backup, spelling, BackupPurpose::Use).await?.1);
     }
     Ok(names)
 }

@@ -56,7 +56,8 @@ async fn a_backup_is_created_described_pinned_and_deleted() -> Result<()> {
     cluster.annotate("etcdb", "verbs-named", "delete-archive", Some(id)).await?;
     cluster.wait_until("etcdb", "verbs-named", |backup| backup["status"]["deletionRefused"] == id).await?;
     admin.lifeboat(&format!("backup unpin {id}"), 0, &[]).await?;
-    admin.lifeboat("backup delete verbs-named", 1, &["--yes"]).await?;
+    admin.lifeboat("backup delete latest", 1, &["backup delete verbs-named --yes"]).await?;
+    admin.lifeboat("backup delete latest --yes", 2, &["backup delete verbs-named --yes"]).await?;
     admin.lifeboat("backup delete verbs-named --dry-run", 0, &[id]).await?;
     ensure!(manifest.exists(), "deleted without confirmation");
     admin.lifeboat("backup rm verbs-named --confirm", 0, &[]).await?;

@@ -6,6 +6,7 @@ use kube::ResourceExt;
 use lifeboat_cli::confirm::{Confirmation, Consent};
 use lifeboat_cli::progress::{ProgressMoment, ProgressPrinter};
 use lifeboat_cli::rows::describe;
+use lifeboat_cli::selector::{BackupSelector, LATEST};
 use lifeboat_crds::location::AccessMode;
 use lifeboat_crds::{ConditionType, EtcdBackup, EtcdBackupLocation, EtcdRestore, Reason, Task, TaskError, label};
 use lifeboat_decisions::restore::has_ended;
@@ -14,6 +15,8 @@ use serde_json::json;
 use super::list::backup_row;
 use super::pin::pin_reason;
 use super::run::PAUSE;
+use super::selection::{BackupPurpose, connect_to_backup};
+use crate::cli::ConnectionArguments;
 use crate::cluster::ClusterConnection;
 use crate::description::ready_message;
 use crate::failure::CommandFailure;
@@ -23,18 +26,34 @@ use crate::output::{CommandAnswer, print_now, unconfirmed};
 const TIMEOUT: Duration = Duration::from_secs(180);
 
 pub async fn run_delete(
-    cluster: &ClusterConnection,
-    backup: &EtcdBackup,
+    connection: &ConnectionArguments,
+    selector: &BackupSelector,
     confirmation: Confirmation,
     width: usize,
 ) -> Result<CommandAnswer, CommandFailure> {
+    let (cluster, backup) = &connect_to_backup(connection, selector, BackupPurpose::Remove).await?;
     let name = backup.name_any();
+    let word = if name == LATEST { backup_row(backup).backup_id.unwrap_or_default() } else { name.clone() };
+    let by_name =
+        format!("kubectl lifeboat{} -n {} backup delete {word} --yes", connection.cluster_flags(), cluster.namespace);
+    // A backup that is being deleted is no longer `latest`, so a retry would delete the next one.
+    if confirmation.yes && selector.name().is_none_or(|typed| typed == LATEST) {
+        return Err(CommandFailure::Usage(format!(
+            "--yes needs the name or ID of a backup, because repeating the command with `latest` or --at would delete \
+             another backup. Nothing was deleted. To delete {name}: {by_name}"
+        )));
+    }
     check_deletable(cluster, backup).await?;
     let others = cluster.read::<EtcdBackup>("").await?.items;
     let mut fields = backup_row(backup).fields(cluster.time().await?);
     fields.push(("Location", Some(backup.spec.location_ref.name.clone())));
     print_now(&format!("{}\n{}", describe(&fields, width), consequences(backup, &others)))?;
     let consent = confirmation.ask(&format!("Delete backup {name}?")).await;
+    if consent == Consent::NoTerminal {
+        return Err(CommandFailure::NotDone(format!(
+            "nothing was changed, because there is no terminal to ask on. To continue: {by_name}"
+        )));
+    }
     if consent != Consent::Given {
         return unconfirmed(consent);
     }

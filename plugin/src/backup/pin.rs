@@ -9,7 +9,7 @@ use lifeboat_crds::{ConditionType, EtcdBackup, label};
 use lifeboat_decisions::screen::printable;
 use serde_json::json;
 
-use super::selection::connect_to_backup_name;
+use super::selection::{BackupPurpose, connect_to_backup_name};
 use crate::cli::{ConnectionArguments, PinBackupArguments, Spelling};
 use crate::cluster::ClusterConnection;
 use crate::failure::CommandFailure;
@@ -24,7 +24,8 @@ pub async fn run_pin(
     arguments: &PinBackupArguments,
     spelling: Spelling,
 ) -> Result<CommandAnswer, CommandFailure> {
-    let (cluster, backup) = &connect_to_backup_name(connection, &arguments.selector, spelling).await?;
+    let (cluster, backup) =
+        &connect_to_backup_name(connection, &arguments.selector, spelling, BackupPurpose::Use).await?;
     let reason = match &arguments.reason {
         Some(reason) => reason.clone(),
         None => default_reason(cluster, backup).await?,
@@ -53,7 +54,7 @@ pub async fn run_unpin(
     selector: &BackupSelector,
     spelling: Spelling,
 ) -> Result<CommandAnswer, CommandFailure> {
-    let (cluster, backup) = &connect_to_backup_name(connection, selector, spelling).await?;
+    let (cluster, backup) = &connect_to_backup_name(connection, selector, spelling, BackupPurpose::Remove).await?;
     // The empty annotation also removes one that was found in the bucket.
     write_pin(cluster, backup, "").await?;
     let said = format!(

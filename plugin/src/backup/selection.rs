@@ -13,6 +13,17 @@ use crate::cli::{ConnectionArguments, Spelling};
 use crate::cluster::ClusterConnection;
 use crate::failure::CommandFailure;
 
+/// What a command does with the backup, which decides how much doubt about the choice is acceptable.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BackupPurpose {
+    /// Any good copy will do.
+    Use,
+    /// A daily check relies on `latest` being the newest backup.
+    Verify,
+    /// Deletes it, or removes its pin.
+    Remove,
+}
+
 /// Reports a mistake in the command line, which needs no cluster.
 pub fn check_selector(selector: &BackupSelector) -> Result<(), CommandFailure> {
     selector.wanted(Timestamp::now()).map(drop).map_err(CommandFailure::Usage)
@@ -21,11 +32,12 @@ pub fn check_selector(selector: &BackupSelector) -> Result<(), CommandFailure> {
 pub async fn connect_to_backup(
     connection: &ConnectionArguments,
     selector: &BackupSelector,
+    purpose: BackupPurpose,
 ) -> Result<(ClusterConnection, EtcdBackup), CommandFailure> {
     check_selector(selector)?;
     let cluster = ClusterConnection::connect(connection).await?;
     let wanted = wanted_backup(&cluster, selector, Spelling::Current).await?;
-    let backup = find_backup(&cluster, &wanted).await?;
+    let backup = find_backup(&cluster, &wanted, purpose).await?;
     announce(&wanted, &backup);
     Ok((cluster, backup))
 }
@@ -35,11 +47,12 @@ pub async fn connect_to_backup_name(
     connection: &ConnectionArguments,
     selector: &BackupSelector,
     spelling: Spelling,
+    purpose: BackupPurpose,
 ) -> Result<(ClusterConnection, String), CommandFailure> {
     check_selector(selector)?;
     let cluster = ClusterConnection::connect(connection).await?;
     let wanted = wanted_backup(&cluster, selector, spelling).await?;
-    let name = match (find_backup(&cluster, &wanted).await, wanted) {
+    let name = match (find_backup(&cluster, &wanted, purpose).await, wanted) {
         (Ok(backup), wanted) => {
             announce(&wanted, &backup);
             backup.name_any()
@@ -72,12 +85,18 @@ pub async fn wanted_backup(
     selector.wanted(now).map_err(CommandFailure::Usage)
 }
 
-pub async fn find_backup(cluster: &ClusterConnection, wanted: &WantedBackup) -> Result<EtcdBackup, CommandFailure> {
+pub async fn find_backup(
+    cluster: &ClusterConnection,
+    wanted: &WantedBackup,
+    purpose: BackupPurpose,
+) -> Result<EtcdBackup, CommandFailure> {
     let WantedBackup::Named(name) = wanted else {
-        return newest(cluster.read::<EtcdBackup>("").await?.items, wanted);
+        let backups = cluster.read::<EtcdBackup>("").await?;
+        check_unreadable(&backups.unreadable, purpose)?;
+        return newest(backups.items, wanted);
     };
     match cluster.get_as(name).await {
-        Err(CommandFailure::NotFound(missing)) => with_id(cluster.read::<EtcdBackup>("").await?.items, name)?
+        Err(CommandFailure::NotFound(missing)) => with_id(cluster.read::<EtcdBackup>("").await?.items, name, purpose)?
             .ok_or_else(|| {
                 CommandFailure::NotFound(format!(
                     "{missing}, and no backup has this ID. To see the backups: kubectl lifeboat backup list"
@@ -85,6 +104,22 @@ pub async fn find_backup(cluster: &ClusterConnection, wanted: &WantedBackup) -> 
             }),
         found => found,
     }
+}
+
+fn check_unreadable(names: &[String], purpose: BackupPurpose) -> Result<(), CommandFailure> {
+    if names.is_empty() {
+        return Ok(());
+    }
+    let doubt = format!(
+        "there may be a newer backup among those that another version of Lifeboat wrote, which this plugin cannot \
+         read: {}. Use the plugin of that version, or specify a backup by name",
+        names.join(", ")
+    );
+    if purpose != BackupPurpose::Use {
+        return Err(CommandFailure::NotDone(doubt));
+    }
+    notice(&format!("Warning: {doubt}."));
+    Ok(())
 }
 
 fn newest(backups: Vec<EtcdBackup>, wanted: &WantedBackup) -> Result<EtcdBackup, CommandFailure> {
@@ -95,9 +130,13 @@ fn newest(backups: Vec<EtcdBackup>, wanted: &WantedBackup) -> Result<EtcdBackup,
 }
 
 /// An ID is in several objects if its archive was copied to another location, or was found after its run had failed.
-fn with_id(mut backups: Vec<EtcdBackup>, id: &str) -> Result<Option<EtcdBackup>, CommandFailure> {
+fn with_id(
+    mut backups: Vec<EtcdBackup>,
+    id: &str,
+    purpose: BackupPurpose,
+) -> Result<Option<EtcdBackup>, CommandFailure> {
     backups.retain(|backup| backup.status.as_ref().and_then(|status| status.backup_id.as_deref()) == Some(id));
-    if backups.iter().any(|backup| backup_row(backup).is_restorable()) {
+    if purpose != BackupPurpose::Remove && backups.iter().any(|backup| backup_row(backup).is_restorable()) {
         backups.retain(|backup| backup_row(backup).is_restorable());
     }
     if backups.len() > 1 {
@@ -125,9 +164,18 @@ mod tests {
     fn an_id_means_the_one_usable_backup_that_has_it() {
         let complete = backup(json!({}), &[("Complete", true), ("Ready", true)], json!({}));
         let failed = backup(json!({}), &[("Failed", true)], json!({}));
+        assert!(with_id(vec![complete.clone(), failed.clone()], ID, BackupPurpose::Remove).is_err());
+        let with_id = |backups, id| with_id(backups, id, BackupPurpose::Use);
         assert_eq!(with_id(vec![complete.clone(), failed.clone()], ID), Ok(Some(complete.clone())));
         assert_eq!(with_id(vec![failed.clone()], ID), Ok(Some(failed)));
         assert_eq!(with_id(vec![complete.clone()], "other"), Ok(None));
         assert!(matches!(with_id(vec![complete.clone(), complete], ID), Err(CommandFailure::Usage(_))));
+    }
+
+    #[test]
+    fn latest_is_not_verified_or_removed_if_a_newer_backup_may_be_unreadable() {
+        let purposes = [BackupPurpose::Use, BackupPurpose::Verify, BackupPurpose::Remove];
+        assert_eq!(purposes.map(|purpose| check_unreadable(&["b".to_owned()], purpose).is_ok()), [true, false, false]);
+        assert_eq!(check_unreadable(&[], BackupPurpose::Remove), Ok(()));
     }
 }

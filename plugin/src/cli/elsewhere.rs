@@ -83,7 +83,7 @@ fn on_node(command: &str, arguments: &[String]) -> String {
 }
 
 /// A word that can be pasted into the shell of a node.
-fn shell_word(word: &str) -> String {
+pub fn shell_word(word: &str) -> String {
     let is_plain = |character: char| character.is_ascii_alphanumeric() || "%+,-./:=@_".contains(character);
     if !word.is_empty() && word.chars().all(is_plain) {
         word.to_owned()

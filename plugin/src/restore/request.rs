@@ -7,7 +7,7 @@ use lifeboat_cli::selector::{BackupFilter, BackupSelector, LATEST, WantedBackup}
 use lifeboat_crds::{API_VERSION, ConditionType, EtcdBackup, EtcdBackupLocation, EtcdRestore, whole_seconds};
 use serde_json::{Value, json};
 
-use crate::backup::selection::{check_selector, find_backup, wanted_backup};
+use crate::backup::selection::{BackupPurpose, check_selector, find_backup, wanted_backup};
 use crate::cli::{RestoreArguments, SecretKey, Spelling};
 use crate::cluster::ClusterConnection;
 use crate::description::ready_message;
@@ -58,7 +58,7 @@ impl<'a> ClusterRequest<'a> {
 
     async fn source(&self, cluster: &ClusterConnection) -> Result<Value, CommandFailure> {
         let wanted = wanted_backup(cluster, &self.selector, self.spelling).await?;
-        match (find_backup(cluster, &wanted).await, wanted) {
+        match (find_backup(cluster, &wanted, BackupPurpose::Use).await, wanted) {
             (Ok(backup), WantedBackup::Named(_)) => usable(&backup).map(|()| named(&backup.name_any())),
             // The operator lists the locations before it chooses, because EtcdBackups lack the newest archives after a
             // restore. So the choice is left to it wherever the spec can express it.
