@@ -11,10 +11,11 @@ use crate::cli::{ConnectionArguments, ObjectSelection, RecoverArguments, Spellin
 use crate::failure::CommandFailure;
 use crate::kept_backup::{keep_named_backup, keep_opened_backup};
 use crate::opened_backup::{OpenedBackups, resolve_backups};
-use crate::output::{CommandAnswer, print_now, render, unconfirmed};
+use crate::output::{CommandAnswer, print_now, render};
 use lifeboat_cli::confirm::{Confirmation, Consent};
 use lifeboat_cli::output::OutputFormat;
 use lifeboat_cli::progress::{ProgressMoment, ProgressPrinter, notice};
+use lifeboat_cli::selector::LATEST;
 
 /// Whom the API server names as the writer of a field.
 const FIELD_MANAGER: &str = "kubectl-lifeboat";
@@ -35,7 +36,7 @@ pub async fn run_recover(
                 .to_owned(),
         ));
     }
-    let backups = pin_and_open(connection, &mut selection, !confirmation.dry_run).await?;
+    let (backups, chosen) = pin_and_open(connection, &mut selection, !confirmation.dry_run).await?;
     let clusters = backups.connect(connection, &selection).await?;
     let found = clusters.read_for_recovery(selection.selector.as_deref()).await?;
     let is_meant = !found.is_of_another_cluster() || connection.context.is_some();
@@ -51,8 +52,16 @@ pub async fn run_recover(
         return Ok(CommandAnswer::well(render(format, "", &list)?));
     }
     let decided = confirmation.decided();
-    if matches!(decided, Some(Consent::DryRun | Consent::NoTerminal)) || plan.steps.is_empty() {
-        let text = plan_screen(&plan, &remarks, width) + ending(&plan);
+    let same_backup = chosen.as_deref().map(same_backup_advice).unwrap_or_default();
+    let is_plan_only = decided.map_or(!is_meant, |consent| consent != Consent::Given);
+    if is_plan_only || plan.steps.is_empty() {
+        let mut text = plan_screen(&plan, &remarks, width) + ending(&plan);
+        if !plan.steps.is_empty() || !plan.held.is_empty() {
+            text += &same_backup;
+        }
+        if !plan.steps.is_empty() && !is_meant {
+            text += "The backup is from a different cluster, so you must also specify the target with --context.\n";
+        }
         return Ok(CommandAnswer { text, is_well: !confirmation.yes || plan.held.is_empty() });
     }
     if decided.is_none() {
@@ -65,9 +74,9 @@ pub async fn run_recover(
                 .to_owned(),
         ));
     }
-    let consent = confirmation.ask("Recover these objects?").await;
-    if consent != Consent::Given {
-        return unconfirmed(consent);
+    if confirmation.ask("Recover these objects?").await != Consent::Given {
+        // In release 0.2 this command line only showed the plan, and succeeded.
+        return Ok(CommandAnswer::well("Nothing was recovered.\n".to_owned()));
     }
     let mut progress = ProgressPrinter::new();
     let announce = |number: usize, step: &RecoveryStep| {
@@ -76,15 +85,27 @@ pub async fn run_recover(
     };
     let outcome = perform_plan(&clusters, input.living, &plan, FIELD_MANAGER, announce).await;
     progress.clear();
-    Ok(answer(&outcome, &plan, &remarks, width))
+    let mut answer = answer(&outcome, &plan, &remarks, width);
+    if !answer.is_well {
+        answer.text += &same_backup;
+    }
+    Ok(answer)
+}
+
+fn same_backup_advice(name: &str) -> String {
+    format!(
+        "In that command, specify {name} instead of `latest`, --at or --schedule, which may select another backup.\n"
+    )
 }
 
 /// The pin comes first: a large backup takes minutes to open, and its schedule does not wait.
+///
+/// Also returns the name of the backup if it was chosen by its time.
 async fn pin_and_open(
     connection: &ConnectionArguments,
     selection: &mut ObjectSelection,
     pins: bool,
-) -> Result<OpenedBackups, CommandFailure> {
+) -> Result<(OpenedBackups, Option<String>), CommandFailure> {
     let selectors = selection.take_backups()?;
     if let Some(second) = selectors.get(1).and_then(|backup| backup.name()) {
         let words =
@@ -99,7 +120,8 @@ async fn pin_and_open(
     if pins && names.is_empty() {
         keep_opened_backup(connection, &backups.first).await;
     }
-    Ok(backups)
+    let is_latest = selectors.first().is_some_and(|selector| selector.name() == Some(LATEST));
+    Ok((backups, names.into_iter().next().filter(|name| is_latest && name != LATEST)))
 }
 
 const fn is_printed(step: &RecoveryStep) -> bool {
