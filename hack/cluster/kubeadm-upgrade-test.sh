@@ -173,8 +173,8 @@ retention_is_held() {
 undo_the_restore() {
   local command
   read -ra command < <(printed "kubectl lifeboat restore undo" "$(cat "$kit/outcome")")
-  plugin "${command[@]:2}" < /dev/null > "$kit/plan" || fail "no plan for the undo: $(cat "$kit/plan")"
-  approve_and_watch undo-back | tee "$kit/outcome"
+  plugin "${command[@]:2}" --dry-run > "$kit/plan" || fail "no plan for the undo: $(cat "$kit/plan")"
+  plugin "${command[@]:2}" --yes | tee "$kit/outcome"
   ! grep -q reapply "$kit/plan" "$kit/outcome" || fail "the undo offers to re-apply the reverted settings"
   d get configmap after-the-backup > /dev/null || fail "the restore was not undone"
   PAUSE=2 eventually 300 "the checks to pass" is_true undo-back ClusterHealthy

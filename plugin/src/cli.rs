@@ -3,6 +3,7 @@
 mod backup;
 mod elsewhere;
 mod objects;
+mod partial_restore;
 mod restore;
 mod spellings;
 #[cfg(test)]
@@ -25,8 +26,9 @@ pub use backup::{
     ReleasedListArguments,
 };
 pub use objects::{DiffArguments, ObjectSelection, RecoverArguments};
+pub use partial_restore::{backup_words, recover_instead};
 pub use restore::{
-    ApproveRestoreArguments, PlanRestoreArguments, PluginRestoreCommand, RestoreArguments, SecretKey,
+    ApproveRestoreArguments, FollowArguments, PlanRestoreArguments, PluginRestoreCommand, RestoreArguments, SecretKey,
     UndoRestoreArguments,
 };
 pub use spellings::{Invocation, ReleasedReading, Spelling};
@@ -235,5 +237,7 @@ pub enum MemberCommand {
         node: String,
         #[command(flatten)]
         confirmation: Confirmation,
+        #[command(flatten)]
+        follow: FollowArguments,
     },
 }

@@ -2,7 +2,6 @@
 //! download also sends the snapshot. Both use the permit of `backup open` (docs/adr/062).
 
 mod agent_choice;
-mod interruption;
 mod receive;
 mod report;
 mod target;
@@ -17,13 +16,13 @@ use lifeboat_crds::EtcdBackup;
 use tokio::io::BufReader;
 
 use self::agent_choice::choose_agent;
-use self::interruption::Interruption;
 use self::receive::TransferReceiver;
 use self::report::render_report;
 use self::target::{PartialDownload, target_path};
 use crate::agent_tunnel::AgentTunnel;
 use crate::cluster::ClusterConnection;
 use crate::failure::CommandFailure;
+use crate::interruption::Interruption;
 use crate::opening::{AgentPermit, read_identity, remove_permit, send_request};
 use crate::output::CommandAnswer;
 

@@ -51,6 +51,13 @@ pub fn operator_staleness(observed: &ObservedInstallation) -> Option<Staleness> 
     Some(Staleness { message, is_certain: silence >= LEASE_ABANDONED })
 }
 
+/// Why the operator is certainly down. An overdue schedule counts only if the lease cannot be read.
+pub fn operator_outage(observed: &ObservedInstallation) -> Option<String> {
+    let staleness = operator_staleness(observed).filter(|staleness| staleness.is_certain)?;
+    let holds_lease = observed.lease.is_ok() && overdue_run(observed).as_ref() == Some(&staleness);
+    (!holds_lease).then_some(staleness.message)
+}
+
 fn overdue_run(observed: &ObservedInstallation) -> Option<Staleness> {
     let schedules = observed.schedules.as_ref().ok()?.items.iter();
     let (due, schedule) = schedules.filter_map(|one| Some((next_run(one)?, one))).min_by_key(|(due, _)| *due)?;

@@ -17,6 +17,7 @@ mod difference;
 mod download;
 mod freshness;
 mod installation;
+mod interruption;
 mod kept_backup;
 mod location;
 mod member;
@@ -119,8 +120,8 @@ async fn run(PluginCli { connection, command }: PluginCli) -> Result<CommandAnsw
         PluginCommand::Restore(command) => run_restore(&connection, &command, width).await,
         PluginCommand::Recover(arguments) => run_recover(&connection, arguments, width).await,
         PluginCommand::Member(MemberCommand::List(output)) => member::run_list(&installed().await?, output).await,
-        PluginCommand::Member(MemberCommand::Repair { node, confirmation }) => {
-            run_repair(&installed().await?, &node, confirmation, width).await
+        PluginCommand::Member(MemberCommand::Repair { node, confirmation, follow }) => {
+            run_repair(&installed().await?, &node, confirmation, follow, width).await
         }
         PluginCommand::Report { file } => run_report(&installed().await?, file.as_deref()).await,
         PluginCommand::Version { client, output } => version::run_version(&connection, client, output).await,

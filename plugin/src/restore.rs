@@ -19,9 +19,14 @@ use lifeboat_crds::{ConditionType, EtcdMember, EtcdRestore, Reason};
 use lifeboat_decisions::restore::has_ended;
 use serde_json::json;
 
-use crate::cli::{ConnectionArguments, LONGEST_REQUEST, PlanRestoreArguments, PluginRestoreCommand, Spelling};
+use crate::cli::{
+    ConnectionArguments, FollowArguments, LONGEST_REQUEST, PlanRestoreArguments, PluginRestoreCommand, Spelling,
+    backup_words,
+};
 use crate::cluster::{ClusterConnection, parse};
 use crate::failure::CommandFailure;
+use crate::freshness::operator_outage;
+use crate::observed::fetch_observed;
 use crate::output::{CommandAnswer, render, without_managers};
 use lifeboat_cli::confirm::Confirmation;
 use lifeboat_cli::progress::{ProgressMoment, ProgressPrinter};
@@ -45,9 +50,10 @@ pub async fn run_restore(
         PluginRestoreCommand::Approve(arguments) => approval::run_approve(&installed().await?, arguments, width).await,
         PluginRestoreCommand::Create(arguments) => {
             let request = ClusterRequest::of(&arguments.request, Spelling::Current)?;
-            let cluster = installed().await?;
+            let cluster = request.connect(connection).await?;
+            approval::check_permission(&cluster, arguments.confirmation, &backup_words(&arguments.request)).await?;
             let name = request.create(&cluster).await?;
-            approval::confirm_and_follow(&cluster, &name, true, arguments.confirmation, width).await
+            approval::confirm_and_follow(&cluster, &name, true, arguments.confirmation, arguments.follow, width).await
         }
         PluginRestoreCommand::Watch { restore } => {
             // The API server is expected to hang for a while during a restore.
@@ -75,6 +81,7 @@ pub async fn run_repair(
     cluster: &ClusterConnection,
     node: &str,
     confirmation: Confirmation,
+    follow: FollowArguments,
     width: usize,
 ) -> Result<CommandAnswer, CommandFailure> {
     cluster.get::<EtcdMember>(node).await.map_err(|failure| match failure {
@@ -83,8 +90,9 @@ pub async fn run_repair(
         )),
         other => other,
     })?;
+    approval::check_permission(cluster, confirmation, &format!("--member {node}")).await?;
     let name = create_repair(cluster, None, node).await?;
-    approval::confirm_and_follow(cluster, &name, true, confirmation, width).await
+    approval::confirm_and_follow(cluster, &name, true, confirmation, follow, width).await
 }
 
 /// The words of `Ready`.
@@ -145,7 +153,7 @@ async fn run_plan(
         (cluster, name)
     } else {
         let wanted = ClusterRequest::of(request, Spelling::Released)?;
-        let cluster = ClusterConnection::connect(connection).await?;
+        let cluster = wanted.connect(connection).await?;
         let name = find_or_create(&cluster, &wanted, request.allow_unreadable_data).await?;
         (cluster, name)
     };
@@ -184,6 +192,7 @@ async fn find_or_create(
 async fn wait_for_plan(cluster: &ClusterConnection, name: &str) -> Result<(DynamicObject, bool), CommandFailure> {
     let mut progress = ProgressPrinter::new();
     let begun = Instant::now();
+    let mut operator_checked = begun;
     let (object, is_good) = loop {
         let object = cluster.get::<EtcdRestore>(name).await?;
         match plan_state(&parse(object.clone())?) {
@@ -194,6 +203,16 @@ async fn wait_for_plan(cluster: &ClusterConnection, name: &str) -> Result<(Dynam
                 return Err(CommandFailure::NotDone(format!("restore {name} has no plan: {words}")));
             }
             PlanState::Unseen => progress.show(&ProgressMoment::of(format!("{name}: waiting for the operator"))),
+            PlanState::Awaited(_) if operator_checked.elapsed() > PATIENCE => {
+                operator_checked = Instant::now();
+                if let Some(why) = fetch_observed(cluster).await.ok().as_ref().and_then(operator_outage) {
+                    progress.clear();
+                    return Err(CommandFailure::NotDone(format!(
+                        "restore {name} has no plan: {why}. Run `kubectl lifeboat doctor` to check that the operator \
+                         is running"
+                    )));
+                }
+            }
             PlanState::Awaited(words) => progress.show(&ProgressMoment::of(format!("{name}: {words}"))),
             PlanState::Readable(is_good) => break (object, is_good),
             PlanState::Stuck(words) => {

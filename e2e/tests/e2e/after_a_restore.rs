@@ -204,8 +204,8 @@ async fn a_restore_is_undone_by_the_printed_command() -> Result<()> {
     let undo = printed(&watched.out, "kubectl lifeboat restore undo")?;
     ensure!(watched.out.contains(safety) && commands(PAGE, "undo") == [undo]);
 
-    // Without a terminal it only shows the plan.
-    run(&mut cluster, undo).await?.ended(0, &[safety, "restore approve undo-back --code"])?;
+    // Without a terminal it only shows the plan, and leaves no EtcdRestore.
+    run(&mut cluster, undo).await?.ended(1, &[safety, "--yes"])?;
     let mut terminal = Command::new("/usr/bin/script");
     let environment = plugin(&cluster, undo)?;
     terminal.envs(environment.as_std().get_envs().filter_map(|(name, value)| Some((name, value?))));

@@ -207,6 +207,11 @@ async fn the_plugin_works_with_the_role_and_cannot_flood_a_schedule() -> Result<
     run(&format!("backup pin {first} --reason audit"), 0, &[]).await?;
     cluster.wait_true("etcdb", first, "Pinned").await?;
     run(&format!("backup unpin {first}"), 1, &[]).await?;
+    for flag in ["--yes", "--dry-run"] {
+        let line = format!("restore create dailyplugin-named --name dailyplugin-refused {flag}");
+        run(&line, 1, &["restore plan dailyplugin-named"]).await?;
+        ensure!(cluster.get("etcdr", "dailyplugin-refused").await?.is_none(), "{line}");
+    }
     for line in [
         "status",
         "doctor",

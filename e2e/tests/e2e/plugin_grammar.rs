@@ -119,6 +119,9 @@ async fn a_restore_that_has_no_backup_or_no_confirmation_leaves_nothing_behind()
         ("restore plan --from-schedule when --not-after 2020-01-01T00:00:00Z", 1),
         ("restore plan when-mistyped", 1),
         ("restore create latest", 1),
+        ("restore create latest --namespace default --yes", 2),
+        ("restore create latest --include-namespaces default --yes", 2),
+        (format!("restore create {name} --from-schedule when --yes").as_str(), 2),
         ("restore create when-dry --from-backup latest --dry-run", 0),
     ] {
         admin.lifeboat(line, code, &[]).await?;

@@ -6,6 +6,7 @@ use lifeboat_cli::grammar::{aliases, positions};
 use lifeboat_crds::API_VERSION;
 use lifeboat_decisions::screen::printable;
 
+use super::partial_restore::VeleroFilters;
 use crate::checks::page;
 
 /// What to do instead of a command line that the plugin does not accept, if that is known.
@@ -62,8 +63,14 @@ pub fn redirection(root: &clap::Command, arguments: &[OsString]) -> Option<Strin
         ("restore", "join" | "check" | "release" | "decide" | "cleanup" | "guard") | ("backup", "retention") => {
             on_node(&format!("{noun} {verb}"), &words[at.last()? + 1..])
         }
-        ("restore", "plan" | "create") | ("backup", "open" | "describe") if has_file => {
+        ("restore", "plan" | "approve" | "create") | ("backup", "open" | "describe" | "verify") if has_file => {
             on_node(&format!("{noun} {verb}"), &words[at.last()? + 1..])
+        }
+        ("restore", "plan" | "create" | "start") => VeleroFilters::find(&words)?.restore_advice(),
+        ("backup", "create") if VeleroFilters::find(&words).is_some() => {
+            "a backup always holds all of etcd, so run the command without filters. You can later recover a single \
+             namespace or object from it with `kubectl lifeboat recover`"
+                .to_owned()
         }
         _ if NODE_COMMANDS.contains(&noun) => on_node(noun, &words[at.first()? + 1..]),
         _ => return None,

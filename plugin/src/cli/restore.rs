@@ -1,9 +1,12 @@
 //! The arguments of `restore`.
 
+use std::time::Duration;
+
 use clap::{Args, Subcommand};
 use lifeboat_cli::confirm::Confirmation;
 use lifeboat_cli::grammar::aliases;
 use lifeboat_cli::selector::BackupFilter;
+use lifeboat_cli::time::parse_duration;
 
 use super::OutputArguments;
 
@@ -115,9 +118,22 @@ pub struct CreateRestoreArguments {
     pub request: RestoreArguments,
     #[command(flatten)]
     pub confirmation: Confirmation,
-    /// Accepted as in Velero. The command always waits.
-    #[arg(short, long, hide = true)]
+    #[command(flatten)]
+    pub follow: FollowArguments,
+}
+
+#[derive(Clone, Copy, Debug, Default, Args)]
+pub struct FollowArguments {
+    /// Accepted as in Velero. Waiting is the default.
+    #[arg(short, long, hide = true, conflicts_with = "detach")]
     pub wait: bool,
+    /// Exit after the approval, without waiting for the outcome.
+    #[arg(long)]
+    pub detach: bool,
+    /// Longest wait for the plan, and then for the outcome, such as 30m. What was approved continues. [default: no
+    /// limit]
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    pub timeout: Option<Duration>,
 }
 
 #[derive(Clone, Debug, Args)]

@@ -46,6 +46,8 @@ fn the_guesses_of_kubectl_and_velero_users_are_accepted() {
         "restore create --at 10m -y",
         "restore create back --from-backup b --wait",
         "member repair m1 --dry-run",
+        "member repair m1 --yes --wait --timeout 10m",
+        "member repair m1 --yes --detach",
         "recover latest secret/a --yes",
         "version --client -o json",
     ] {
@@ -100,6 +102,12 @@ fn commands_that_the_plugin_lacks_say_what_to_run_instead() {
         ("rebuild --help", "lifeboat rebuild --help"),
         ("etcd restore --file a;b", "lifeboat etcd restore --file 'a;b'"),
         ("restore join CODE", "lifeboat restore join CODE"),
+        ("backup verify --file a.db", "lifeboat backup verify --file a.db"),
+        ("restore approve --file a.db", "lifeboat restore approve --file a.db"),
+        ("restore create r --from-backup b --include-namespaces shop --yes", "lifeboat recover b -n shop"),
+        ("restore create r --from-schedule s --selector=a=b", "recover latest --schedule s -l a=b -n NAMESPACE"),
+        ("--context c restore plan b --include-resources cm --include-namespaces x,y", "c recover b cm/NAME -n y"),
+        ("backup create b --include-namespaces shop", "all of etcd"),
         ("restore create --file a.db", "lifeboat restore create --file a.db"),
     ] {
         let error = parse(line).unwrap_err();

@@ -1,6 +1,7 @@
 //! Approves a plan: by its code, after a question, or with `--yes`. A plan with blockers has no code to approve.
 
 use std::io::{IsTerminal, Write};
+use std::time::Duration;
 
 use kube::ResourceExt;
 use lifeboat_cli::confirm::{Confirmation, Consent, ask_user};
@@ -10,9 +11,10 @@ use serde_json::json;
 
 use super::plan_screen::{plan_screen, plan_text};
 use super::{code_to_approve, wait_for_plan, watch};
-use crate::cli::ApproveRestoreArguments;
+use crate::cli::{ApproveRestoreArguments, FollowArguments};
 use crate::cluster::{ClusterConnection, parse};
 use crate::failure::CommandFailure;
+use crate::interruption::Interruption;
 use crate::output::{CommandAnswer, print_now, unconfirmed};
 
 pub async fn run_approve(
@@ -43,9 +45,33 @@ pub async fn run_approve(
         return unconfirmed(consent);
     }
     approve(cluster, name, code).await?;
-    Ok(CommandAnswer::well(format!(
-        "Restore {name} is approved. To follow it: kubectl lifeboat restore watch {name}\n"
+    Ok(approved(name))
+}
+
+/// Fails before an EtcdRestore is created that the user could neither start nor, after a dry run, remove. `plan` is
+/// what follows `restore plan` to request the same.
+pub async fn check_permission(
+    cluster: &ClusterConnection,
+    confirmation: Confirmation,
+    plan: &str,
+) -> Result<(), CommandFailure> {
+    let right = cluster.right::<EtcdRestore>(if confirmation.dry_run { "delete" } else { "approve" });
+    if cluster.may(&right).await? {
+        return Ok(());
+    }
+    Err(CommandFailure::NotDone(format!(
+        "{}. To request a plan that somebody else approves: kubectl lifeboat restore plan {plan}",
+        CommandFailure::MissingRight(right)
     )))
+}
+
+/// What became of a plan that was shown.
+enum PlanReview {
+    /// With the code to approve, unless it has been approved already.
+    Confirmed(Option<String>),
+    /// The restore stays, so that it can be approved after the blockers are fixed.
+    Blocked(CommandAnswer),
+    DryRun(CommandAnswer),
 }
 
 /// Waits for the plan, shows it, asks, and follows the restore. If `is_new`, this command created the EtcdRestore, and
@@ -55,44 +81,109 @@ pub async fn confirm_and_follow(
     name: &str,
     is_new: bool,
     confirmation: Confirmation,
+    follow: FollowArguments,
     width: usize,
 ) -> Result<CommandAnswer, CommandFailure> {
-    let withdraw = async || {
-        if is_new && let Err(failure) = delete_unapproved(cluster, name).await {
-            notice(&format!(
-                "EtcdRestore {name} was not removed ({failure}). To cancel it: kubectl lifeboat restore cancel {name}"
-            ));
-        }
+    let mut interruption = Interruption::listen()
+        .map_err(|error| CommandFailure::NotDone(format!("cannot install the signal handlers: {error}")))?;
+    let reviewed = tokio::select! {
+        biased;
+        () = interruption.wait() => Err(CommandFailure::NotDone(format!("interrupted before {name} was approved"))),
+        reviewed = Box::pin(review(cluster, name, confirmation, follow.timeout, width)) => reviewed,
     };
-    let planned = wait_for_plan(cluster, name).await;
-    if confirmation.dry_run || planned.is_err() {
-        withdraw().await;
+    // The handlers cannot be removed, so the rest has to react to the signals too.
+    tokio::select! {
+        biased;
+        () = interruption.wait() => Err(stopped_waiting("interrupted", name)),
+        answer = Box::pin(conclude(cluster, name, is_new, reviewed, follow)) => answer,
     }
-    let (object, is_well) = planned?;
+}
+
+async fn review(
+    cluster: &ClusterConnection,
+    name: &str,
+    confirmation: Confirmation,
+    timeout: Option<Duration>,
+    width: usize,
+) -> Result<PlanReview, CommandFailure> {
+    let late = || CommandFailure::NotDone(format!("restore {name} got no plan within the time set with --timeout"));
+    let (object, is_well) = within(timeout, wait_for_plan(cluster, name)).await.ok_or_else(late)??;
     let restore: EtcdRestore = parse(object)?;
     if confirmation.dry_run {
         print_now(&(plan_text(&restore, cluster.time().await?, width) + "\n"))?;
-        return unconfirmed(Consent::DryRun).map(|answer| CommandAnswer { is_well, ..answer });
+        return unconfirmed(Consent::DryRun).map(|answer| PlanReview::DryRun(CommandAnswer { is_well, ..answer }));
     }
     if !is_well {
-        // It stays, so that it can be approved after the blockers are fixed.
         let next = format!(
             "To see the updated plan: kubectl lifeboat restore plan {name}\nTo give up: kubectl lifeboat restore \
              cancel {name}\n"
         );
-        return Ok(CommandAnswer { text: plan_screen(&restore, cluster.time().await?, width) + &next, is_well });
+        let text = plan_screen(&restore, cluster.time().await?, width) + &next;
+        return Ok(PlanReview::Blocked(CommandAnswer { text, is_well }));
     }
-    // Without a code it has been approved already.
-    if let Ok(code) = code_to_approve(name, &restore) {
-        let consent = show_and_ask(cluster, &restore, confirmation, width).await?;
-        if consent != Consent::Given {
-            withdraw().await;
-            return unconfirmed(consent);
-        }
-        approve(cluster, name, code).await?;
-        notice(&format!("Restore {name} is approved. It continues even if you press Ctrl-C."));
+    let Ok(code) = code_to_approve(name, &restore) else { return Ok(PlanReview::Confirmed(None)) };
+    match show_and_ask(cluster, &restore, confirmation, width).await? {
+        Consent::Given => Ok(PlanReview::Confirmed(Some(code.to_owned()))),
+        consent => Err(CommandFailure::NotDone(consent.explanation().to_owned())),
     }
-    watch::run_watch(cluster, Some(name)).await
+}
+
+async fn conclude(
+    cluster: &ClusterConnection,
+    name: &str,
+    is_new: bool,
+    reviewed: Result<PlanReview, CommandFailure>,
+    follow: FollowArguments,
+) -> Result<CommandAnswer, CommandFailure> {
+    let unapproved = match reviewed {
+        Ok(PlanReview::Blocked(answer)) => return Ok(answer),
+        Ok(PlanReview::Confirmed(None)) => return follow_approved(cluster, name, follow).await,
+        Ok(PlanReview::Confirmed(Some(code))) => match approve(cluster, name, &code).await {
+            Ok(()) => return follow_approved(cluster, name, follow).await,
+            Err(failure @ (CommandFailure::MissingRight(_) | CommandFailure::Refused(_))) => Err(failure),
+            // The plan has changed and can be reviewed again, or the approval may have arrived.
+            Err(failure) => return Err(failure),
+        },
+        Ok(PlanReview::DryRun(answer)) => Ok(answer),
+        Err(failure) => Err(failure),
+    };
+    if is_new && let Err(failure) = delete_unapproved(cluster, name).await {
+        notice(&format!(
+            "EtcdRestore {name} was not removed ({failure}). To cancel it: kubectl lifeboat restore cancel {name}"
+        ));
+    }
+    unapproved
+}
+
+async fn follow_approved(
+    cluster: &ClusterConnection,
+    name: &str,
+    follow: FollowArguments,
+) -> Result<CommandAnswer, CommandFailure> {
+    if follow.detach {
+        return Ok(approved(name));
+    }
+    notice(&format!("Restore {name} is approved. It continues even if you press Ctrl-C."));
+    let outcome = within(follow.timeout, watch::run_watch(cluster, Some(name))).await;
+    outcome.ok_or_else(|| stopped_waiting("the time set with --timeout has passed", name))?
+}
+
+/// `None` if the time has passed.
+async fn within<T>(timeout: Option<Duration>, work: impl Future<Output = T>) -> Option<T> {
+    match timeout {
+        Some(timeout) => tokio::time::timeout(timeout, work).await.ok(),
+        None => Some(work.await),
+    }
+}
+
+fn approved(name: &str) -> CommandAnswer {
+    CommandAnswer::well(format!("Restore {name} is approved. To follow it: kubectl lifeboat restore watch {name}\n"))
+}
+
+fn stopped_waiting(why: &str, name: &str) -> CommandFailure {
+    CommandFailure::NotDone(format!(
+        "{why}. An approved restore continues. To follow it: kubectl lifeboat restore watch {name}"
+    ))
 }
 
 async fn show_and_ask(

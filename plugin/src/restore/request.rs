@@ -4,11 +4,13 @@ use jiff::Timestamp;
 use kube::ResourceExt;
 use lifeboat_cli::progress::notice;
 use lifeboat_cli::selector::{BackupFilter, BackupSelector, LATEST, WantedBackup};
-use lifeboat_crds::{API_VERSION, ConditionType, EtcdBackup, EtcdBackupLocation, EtcdRestore, whole_seconds};
+use lifeboat_crds::{
+    API_VERSION, ConditionType, EtcdBackup, EtcdBackupLocation, EtcdMember, EtcdRestore, whole_seconds,
+};
 use serde_json::{Value, json};
 
 use crate::backup::selection::{BackupPurpose, check_selector, find_backup, wanted_backup};
-use crate::cli::{RestoreArguments, SecretKey, Spelling};
+use crate::cli::{ConnectionArguments, RestoreArguments, SecretKey, Spelling, recover_instead};
 use crate::cluster::ClusterConnection;
 use crate::description::ready_message;
 use crate::failure::CommandFailure;
@@ -19,7 +21,9 @@ pub struct ClusterRequest<'a> {
     arguments: &'a RestoreArguments,
     name: Option<&'a str>,
     selector: BackupSelector,
+    /// Of the backup's name.
     spelling: Spelling,
+    command: Spelling,
 }
 
 impl<'a> ClusterRequest<'a> {
@@ -36,7 +40,7 @@ impl<'a> ClusterRequest<'a> {
         let selector = BackupSelector { backup: backup.clone(), from_backup: None, filter };
         check_selector(&selector)?;
         let spelling = if from_backup.is_some() { command } else { Spelling::Current };
-        Ok(Self { arguments, name: word_as_name.or(name.as_deref()), selector, spelling })
+        Ok(Self { arguments, name: word_as_name.or(name.as_deref()), selector, spelling, command })
     }
 
     /// The argument, if nothing else asks for a new restore, so that it can be the name of an existing one.
@@ -51,8 +55,48 @@ impl<'a> ClusterRequest<'a> {
         !lost.is_empty() || *hold || identity_file.is_some() || identity_secret.is_some()
     }
 
+    /// Connects to the installation. Whoever names another namespace with -n wants to restore only that namespace.
+    pub async fn connect(&self, connection: &ConnectionArguments) -> Result<ClusterConnection, CommandFailure> {
+        let cluster = ClusterConnection::connect(connection).await?;
+        let Some(namespace) = &connection.namespace else { return Ok(cluster) };
+        let is_empty = match cluster.list::<EtcdMember>("").await {
+            Ok(members) if !members.is_empty() => return Ok(cluster),
+            Err(failure @ CommandFailure::Unreachable(_)) => return Err(failure),
+            listed => listed.is_ok(),
+        };
+        let anywhere = ConnectionArguments { namespace: None, ..connection.clone() };
+        let is_elsewhere = match ClusterConnection::connect(&anywhere).await {
+            Ok(installed) => installed.namespace != *namespace,
+            // There are several installations.
+            Err(CommandFailure::Usage(_)) => is_empty,
+            Err(_) => false,
+        };
+        if !is_elsewhere {
+            return Ok(cluster);
+        }
+        let advice = recover_instead(connection, self.arguments, namespace);
+        Err(CommandFailure::Usage(format!("Lifeboat is not installed in namespace {namespace}, and {advice}")))
+    }
+
+    /// As in Velero, the argument of `create NAME --from-schedule S` names the restore. It must not look like a choice.
+    async fn check_name_is_no_backup(&self, cluster: &ClusterConnection) -> Result<(), CommandFailure> {
+        let is_named_by_word = self.command == Spelling::Current
+            && self.arguments.from_schedule.is_some()
+            && self.arguments.name.is_none();
+        let Some(word) = self.name.filter(|_| is_named_by_word) else { return Ok(()) };
+        match find_backup(cluster, &WantedBackup::Named(word.to_owned()), BackupPurpose::Use).await {
+            Ok(_) | Err(CommandFailure::Usage(_)) => Err(CommandFailure::Usage(format!(
+                "{word} is a backup, but --from-schedule selects the newest backup of the schedule. To restore {word}, \
+                 omit --from-schedule. To give the restore this name, use --name {word}"
+            ))),
+            Err(CommandFailure::NotFound(_)) => Ok(()),
+            Err(failure) => Err(failure),
+        }
+    }
+
     /// Creates the EtcdRestore if there is a backup for it, and returns its name.
     pub async fn create(&self, cluster: &ClusterConnection) -> Result<String, CommandFailure> {
+        self.check_name_is_no_backup(cluster).await?;
         create_restore(cluster, self.name, self.spec(self.source(cluster).await?)).await
     }
 
@@ -75,6 +119,17 @@ impl<'a> ClusterRequest<'a> {
             (Err(CommandFailure::NotFound(_)), WantedBackup::Named(name)) if self.spelling == Spelling::Released => {
                 notice(&format!("There is no backup {name} yet. Waiting a minute for it to appear."));
                 Ok(named(&name))
+            }
+            // Likewise for a schedule, unless it has backups and all of them are too new.
+            (Err(missing @ CommandFailure::NotFound(_)), WantedBackup::Newest { at, schedule: Some(schedule) })
+                if self.command == Spelling::Released && self.arguments.from_schedule.is_some() =>
+            {
+                let any = WantedBackup::Newest { at: None, schedule: Some(schedule.clone()) };
+                if find_backup(cluster, &any, BackupPurpose::Use).await.is_ok() {
+                    return Err(missing);
+                }
+                notice(&format!("No backup of schedule {schedule} is known yet. The operator will look for one."));
+                Ok(latest("scheduleRef", &schedule, at))
             }
             (Err(failure), _) => Err(failure),
         }

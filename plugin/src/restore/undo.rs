@@ -1,6 +1,5 @@
 //! `restore undo`: an ordinary EtcdRestore of the safety backup that another restore took.
 
-use lifeboat_cli::confirm::Consent;
 use lifeboat_crds::condition::find;
 use lifeboat_crds::reference::KeySelector;
 use lifeboat_crds::restore::{ArchiveReference, ClusterRestore, Decryption, RestoreSource, SafetyBackup};
@@ -9,19 +8,17 @@ use lifeboat_decisions::restore::has_ended;
 use lifeboat_decisions::restore::undo::safety_backup_name;
 use serde_json::json;
 
-use super::approval::confirm_and_follow;
-use super::plan_screen::plan_screen;
-use super::{is_true, wait_for_plan};
-use crate::cli::{SecretKey, UndoRestoreArguments};
-use crate::cluster::{ClusterConnection, parse};
+use super::approval::{check_permission, confirm_and_follow};
+use super::is_true;
+use crate::cli::{FollowArguments, SecretKey, UndoRestoreArguments};
+use crate::cluster::ClusterConnection;
 use crate::failure::CommandFailure;
 use crate::output::CommandAnswer;
 
 /// Leaves room for a prefix and a number within the 253 characters of a name.
 const LONGEST_NAME: usize = 240;
 
-/// On a terminal it shows the plan, asks, and follows the restore. In a script without `--yes` it ends with the
-/// plan, as `plan` does.
+/// Shows the plan, asks, and follows the restore, as `restore create` does.
 pub async fn run_undo(
     cluster: &ClusterConnection,
     arguments: &UndoRestoreArguments,
@@ -30,23 +27,21 @@ pub async fn run_undo(
     let restore: EtcdRestore = cluster.get_as(&arguments.restore).await?;
     let request = undo_request(&restore, arguments)?;
     let existing = cluster.read::<EtcdRestore>("").await?.items;
-    let (name, exists) = undo_name(&arguments.restore, &request, &existing);
+    let (name, exists) = undo_name(&arguments.restore, &request, arguments.allow_unreadable_data, &existing);
     if !exists {
+        let backup = request.from.backup_ref.as_ref().map_or("BACKUP", |backup| backup.name.as_str());
+        check_permission(cluster, arguments.confirmation, backup).await?;
         let mut object = json!({"apiVersion": API_VERSION, "kind": "EtcdRestore",
             "metadata": {"name": name, "namespace": cluster.namespace}, "spec": {"cluster": request}});
         if let Some(replaced) = restore.status.and_then(|status| status.safety_backup?.replaced_cluster) {
             object["metadata"]["annotations"] = json!({label::ALLOW_OTHER_CLUSTER: replaced});
         }
+        if arguments.allow_unreadable_data {
+            object["spec"]["allowUnreadableData"] = json!(true);
+        }
         cluster.create::<EtcdRestore>(object).await?;
     }
-    if arguments.allow_unreadable_data && !(exists && arguments.confirmation.dry_run) {
-        cluster.patch::<EtcdRestore>(&name, json!({"spec": {"allowUnreadableData": true}})).await?;
-    }
-    if arguments.confirmation.decided() != Some(Consent::NoTerminal) {
-        return confirm_and_follow(cluster, &name, !exists, arguments.confirmation, width).await;
-    }
-    let (object, is_well) = wait_for_plan(cluster, &name).await?;
-    Ok(CommandAnswer { text: plan_screen(&parse(object)?, cluster.time().await?, width), is_well })
+    confirm_and_follow(cluster, &name, !exists, arguments.confirmation, FollowArguments::default(), width).await
 }
 
 /// Timeouts, kubelet restarts and the identity are those of the restore. Lost nodes are not: they may have rejoined.
@@ -108,13 +103,21 @@ fn undo_request(restore: &EtcdRestore, arguments: &UndoRestoreArguments) -> Resu
 
 /// The name of the undo, and whether it exists. Repeating the command continues the same request. A request is
 /// immutable, so different flags, or another try after a failure, get a new name.
-fn undo_name(restore: &str, request: &ClusterRestore, existing: &[EtcdRestore]) -> (String, bool) {
+fn undo_name(
+    restore: &str,
+    request: &ClusterRestore,
+    allow_unreadable_data: bool,
+    existing: &[EtcdRestore],
+) -> (String, bool) {
+    let is_same = |other: &EtcdRestore| {
+        other.spec.cluster.as_ref() == Some(request) && other.spec.allow_unreadable_data == allow_unreadable_data
+    };
     let short: String = restore.chars().take(LONGEST_NAME).collect();
     let base = format!("undo-{}", short.trim_end_matches(['-', '.']));
     let mut name = base.clone();
     for number in 2_u32.. {
         match existing.iter().find(|other| other.metadata.name.as_ref() == Some(&name)) {
-            Some(other) if !has_ended(other) && other.spec.cluster.as_ref() == Some(request) => return (name, true),
+            Some(other) if !has_ended(other) && is_same(other) => return (name, true),
             Some(_) => name = format!("{base}-{number}"),
             None => break,
         }
@@ -169,9 +172,9 @@ mod tests {
         let earlier = |more: &[(&str, &str)], request: &ClusterRestore| {
             let mut undo = restore("AwaitingApproval", "", more, json!({}));
             (undo.metadata.name, undo.spec.cluster) = (Some("undo-back".into()), Some(request.clone()));
-            undo_name("back", &wanted, &[undo])
+            undo_name("back", &wanted, false, &[undo])
         };
-        assert_eq!(undo_name("back", &wanted, &[]), ("undo-back".into(), false));
+        assert_eq!(undo_name("back", &wanted, false, &[]), ("undo-back".into(), false));
         assert_eq!(earlier(&[], &wanted), ("undo-back".into(), true));
         assert_eq!(earlier(&[("Failed", "Cancelled")], &wanted), ("undo-back-2".into(), false));
         let other = ClusterRestore { lost: vec!["cp2".into()], ..wanted.clone() };

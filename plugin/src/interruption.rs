@@ -1,4 +1,4 @@
-//! The signals that stop a download. They are caught so that its partial file can be removed.
+//! The signals that stop a command. They are caught to remove a partial download, or a restore that was not approved.
 
 use std::io;
 
