@@ -11,16 +11,16 @@ use lifeboat_archives::archive::encryption::{AgeIdentities, AgeIdentityError, pa
 use lifeboat_archives::archive::progress::TaskProgress;
 use lifeboat_archives::archive::read::{ArchiveReadError, ArchiveReadOptions, read_archive};
 use lifeboat_archives::archives::file::{LocationFile, StoreKeyArguments};
-use lifeboat_archives::archives::{ArchiveError, ClusterArchives};
-use lifeboat_archives::manifest::{FoundManifest, ManifestError};
+use lifeboat_archives::archives::{ArchiveError, ClusterArchives, verification_report};
+use lifeboat_archives::manifest::ManifestError;
 use lifeboat_cli::transfer::{
-    MAX_DATA_BYTES, ReportedSignature, TransferAnswer, TransferFrame, TransferKind, VerificationReport,
+    MAX_DATA_BYTES, MAX_MANIFEST_BYTES, TransferAnswer, TransferFrame, TransferKind, VerificationReport,
 };
 use lifeboat_crds::BackupId;
-use lifeboat_crds::backup::VerificationLevel;
-use lifeboat_crds::manifest::Manifest;
+use lifeboat_crds::manifest::{Manifest, SealedManifest};
+use lifeboat_crds::signing::SignatureState;
 use lifeboat_master::host::keys::KeyDirectory;
-use lifeboat_snapshot::{CheckedSnapshot, ContentCheck};
+use lifeboat_snapshot::CheckedSnapshot;
 use lifeboat_storage::StoreError;
 use serde::{Deserialize, Serialize};
 use tokio::io::AsyncReadExt;
@@ -114,29 +114,24 @@ async fn verify_and_send(
     identities: Option<Arc<AgeIdentities>>,
     out: &mut (dyn Write + Send),
 ) -> Result<VerificationReport, TransferError> {
-    let FoundManifest { manifest, signature } = archives.manifests().fetch(id).await.map_err(|error| match error {
+    let found = archives.manifests().fetch(id).await.map_err(|error| match error {
         ManifestError::Store(StoreError::NotFound { .. }) => TransferError::Missing(id.clone()),
         error => ArchiveError::from(error).into(),
     })?;
-    let signature = ReportedSignature::of(&signature).ok_or_else(|| ArchiveError::Altered(id.clone()))?;
-    let size_bytes = u64::try_from(manifest.snapshot.size_bytes).unwrap_or(0);
+    if found.signature == SignatureState::Invalid {
+        return Err(ArchiveError::Altered(id.clone()).into());
+    }
+    let size_bytes = u64::try_from(found.manifest.snapshot.size_bytes).unwrap_or(0);
     send(out, &TransferAnswer::Started { size_bytes }.into())?;
-    let checked = read_and_send(archives, &manifest, kind, identities, out).await?;
-    let database = match &checked.content {
-        ContentCheck::Verified(database) => Some(database),
-        ContentCheck::Unverified { reason: _ } => None,
-    };
-    Ok(VerificationReport {
-        backup_id: id.to_string(),
-        verified: if database.is_some() { VerificationLevel::Content } else { VerificationLevel::Checksum },
-        size_bytes: checked.size,
-        sha256: hex::encode(checked.file_sha256),
-        revision: database.map(|database| database.revision),
-        content_hash: database.map(|database| database.content_hash.to_string()),
-        keys: database.map(|database| database.total_keys),
-        signature,
-        file: None,
-    })
+    let checked = read_and_send(archives, &found.manifest, kind, identities, out).await?;
+    if kind == TransferKind::Download {
+        let bytes = SealedManifest::unsigned(found.manifest.clone()).to_bytes().map_err(io::Error::other)?;
+        // The snapshot can be restored without it.
+        if bytes.len() <= MAX_MANIFEST_BYTES {
+            send(out, &TransferAnswer::Manifest { text: String::from_utf8_lossy(&bytes).into_owned() }.into())?;
+        }
+    }
+    Ok(verification_report(&found, &checked, None))
 }
 
 /// The snapshot passes through a pipe, so the store is read only as fast as the plugin receives.
@@ -181,12 +176,11 @@ fn send(out: &mut (dyn Write + Send), frame: &TransferFrame) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use lifeboat_archives::archives::{ArchiveProof, fetched_manifest};
+    use lifeboat_archives::archives::fetched_manifest;
+    use lifeboat_crds::backup::VerificationLevel;
     use lifeboat_crds::layout;
-    use lifeboat_crds::manifest::SealedManifest;
     use lifeboat_crds::signing::{KnownKeys, SignatureDomain, SigningKey};
     use lifeboat_storage::{MemoryStore, ObjectKey, ObjectStore, PutMode};
-    use serde_json::{Value, json};
     use sha2::{Digest, Sha256};
 
     use super::*;
@@ -237,15 +231,6 @@ mod tests {
         let report = verified.unwrap();
         assert_eq!((report.verified, report.revision), (VerificationLevel::Content, Some(203)));
         assert_eq!(downloaded.unwrap(), report);
-    }
-
-    #[tokio::test]
-    async fn the_report_has_the_fields_that_a_node_prints() {
-        let names = |object: &Value| -> std::collections::BTreeSet<String> {
-            object.as_object().unwrap().keys().cloned().collect()
-        };
-        let report = transfer(TransferKind::Verify, ARCHIVE, |text| text).await.0.unwrap();
-        assert_eq!(names(&json!(report)), names(&json!(schemars::schema_for!(ArchiveProof<'_>))["properties"]));
     }
 
     #[tokio::test]

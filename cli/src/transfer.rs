@@ -4,15 +4,24 @@
 //! [`TransferAnswer::Data`] line is followed by raw bytes.
 
 use std::io;
+use std::path::{Path, PathBuf};
 
+use lifeboat_crds::Quantity;
 use lifeboat_crds::backup::VerificationLevel;
-use lifeboat_crds::signing::SignatureState;
-use serde::{Deserialize, Serialize};
+use lifeboat_crds::signing::{KeyId, SignatureState};
+use serde::{Deserialize, Deserializer, Serialize};
 use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncReadExt};
 
 /// The most bytes that follow one line.
 pub const MAX_DATA_BYTES: usize = 256 << 10;
 const MAX_LINE_BYTES: u64 = 64 << 10;
+/// The longest manifest that fits into a line after it was escaped.
+pub const MAX_MANIFEST_BYTES: usize = 30 << 10;
+
+/// Where the manifest of a downloaded snapshot is stored.
+pub fn manifest_path(snapshot: &Path) -> PathBuf {
+    snapshot.with_added_extension("manifest")
+}
 
 /// The first line, from the plugin. The request is nested so that an agent of release 0.2, which ignores unknown
 /// fields, cannot mistake it for a request to open the backup.
@@ -54,48 +63,63 @@ pub enum TransferAnswer {
     Progress { done_bytes: u64, total_bytes: u64 },
     /// This many bytes of the snapshot follow. They must not be trusted before `Verified`.
     Data { bytes: usize },
+    /// The content of the file at [`manifest_path`]. Follows the snapshot of a download.
+    Manifest { text: String },
     /// The last line after a success.
     Verified { report: VerificationReport },
     /// The last line after a failure.
     Refused { message: String },
 }
 
-/// The result of verifying a backup, with the fields that `lifeboat backup verify -o json` prints on a node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// The result of verifying a backup.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
+#[schemars(rename = "Proof")]
 pub struct VerificationReport {
+    /// ID of the backup.
     pub backup_id: String,
+    /// The verification level that was reached.
     pub verified: VerificationLevel,
+    /// Size of the snapshot in bytes.
     pub size_bytes: u64,
     /// SHA-256 of the snapshot, in hexadecimal.
     pub sha256: String,
+    /// Latest revision in the snapshot; null if the database pages could not be read.
     pub revision: Option<i64>,
+    /// Hash that identifies the content of the database.
     pub content_hash: Option<String>,
+    /// Number of entries in the database.
     pub keys: Option<u64>,
-    pub signature: ReportedSignature,
-    /// Set by the plugin after a download.
+    /// The result of verifying the signature of `manifest.json`.
+    #[serde(deserialize_with = "read_signature")]
+    pub signature: SignatureState,
+    /// The file to which the snapshot was written; null if the backup was only verified.
     pub file: Option<String>,
 }
 
-/// The states of a signature with which a backup is accepted.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "state", content = "keyId")]
-pub enum ReportedSignature {
-    Unsigned,
-    Unknown(String),
-    Valid(String),
+impl VerificationReport {
+    /// The report for people. `signature` describes the signature, which depends on where it was verified.
+    pub fn text(&self, signature: &str) -> String {
+        let revision = self.revision.map_or_else(|| "unknown".to_owned(), |revision| revision.to_string());
+        let size = Quantity::human(self.size_bytes);
+        format!("{} is complete and intact: {size}, revision {revision}\n{signature}\n", self.backup_id)
+    }
 }
 
-impl ReportedSignature {
-    /// `None` if the signature is invalid.
-    pub fn of(state: &SignatureState) -> Option<Self> {
-        match state {
-            SignatureState::Unsigned => Some(Self::Unsigned),
-            SignatureState::Unknown(key) => Some(Self::Unknown(key.to_string())),
-            SignatureState::Valid(key) => Some(Self::Valid(key.to_string())),
-            SignatureState::Invalid => None,
-        }
+/// A report with an invalid signature is not accepted.
+fn read_signature<'de, D: Deserializer<'de>>(deserializer: D) -> Result<SignatureState, D::Error> {
+    #[derive(Deserialize)]
+    #[serde(tag = "state", content = "keyId")]
+    enum Accepted {
+        Unsigned,
+        Unknown(KeyId),
+        Valid(KeyId),
     }
+    Ok(match Accepted::deserialize(deserializer)? {
+        Accepted::Unsigned => SignatureState::Unsigned,
+        Accepted::Unknown(key) => SignatureState::Unknown(key),
+        Accepted::Valid(key) => SignatureState::Valid(key),
+    })
 }
 
 /// One message from the agent.
@@ -177,9 +201,9 @@ mod tests {
     fn a_signature_is_written_as_on_a_node_and_an_invalid_one_is_not_accepted() {
         let key = || SigningKey::from_seed([1; 32]).public().id();
         for state in [SignatureState::Unsigned, SignatureState::Unknown(key()), SignatureState::Valid(key())] {
-            assert_eq!(json!(ReportedSignature::of(&state)), json!(state));
+            assert_eq!(read_signature(json!(state)).unwrap(), state);
         }
-        assert_eq!(ReportedSignature::of(&SignatureState::Invalid), None);
+        assert!(read_signature(json!(SignatureState::Invalid)).is_err());
     }
 
     #[test]

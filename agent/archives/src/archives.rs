@@ -43,7 +43,7 @@ pub use self::fetch::{FetchError, FetchOptions, FetchTarget, prove_archive, read
 use self::file::LocationFileError;
 pub use self::location_arguments::{ArchiveLocationArguments, LocationSelector, StateArguments, is_typed};
 pub use self::manifest_file::{read_manifest_beside, write_manifest_beside};
-pub use self::output::{ArchiveProof, ListedArchive, ShownArchive};
+pub use self::output::{ListedArchive, ShownArchive, verification_report};
 pub use self::read_commands::{
     DescribeArguments, DownloadArguments, ListArguments, VerifyArguments, run_describe, run_download, run_list,
     run_verify,

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use lifeboat_archives::archives::{ArchiveProof, JudgedArchive, ListedArchive};
+use lifeboat_archives::archives::{JudgedArchive, ListedArchive};
 use lifeboat_master::data_volume::command_result::CommandResult;
 use lifeboat_restore::file::order::FileOrderDocument;
 use lifeboat_restore::file::outcome::FileRestoreResult;
@@ -33,7 +33,7 @@ fn generate() -> Value {
         "command-result": command_result,
         "lifeboat/restore-ID/order": order,
     });
-    let proof = generator.subschema_for::<ArchiveProof<'static>>();
+    let proof = generator.subschema_for::<lifeboat_cli::transfer::VerificationReport>();
     let output = json!({
         "backup create": backup,
         "backup list": generator.subschema_for::<Vec<ListedArchive<'static>>>(),

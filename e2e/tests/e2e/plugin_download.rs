@@ -59,6 +59,8 @@ async fn an_opener_verifies_and_downloads_a_backup_and_no_file_is_overwritten() 
     ensure!(downloaded == report, "{downloaded} differs from {report}");
     let file = cluster.bed.dir().join("dlplain.db");
     check_snapshot(&cluster, &file, &report).await?;
+    let manifest: Value = serde_json::from_slice(&std::fs::read(file.with_added_extension("manifest"))?)?;
+    ensure!(manifest["payload"]["snapshot"]["sha256"] == report["sha256"], "{manifest}");
     let user = format!("system:serviceaccount:{}:{name}", cluster.namespace);
     cluster.wait_event("BackupOpened", &[&user, "download"]).await?;
     ensure!(cluster.object("etcdb", name).await?["metadata"]["annotations"][PERMIT].is_null(), "the permit is left");

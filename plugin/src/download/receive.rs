@@ -67,6 +67,7 @@ impl<R: AsyncBufRead + Unpin> TransferReceiver<R> {
                     file.write(&frame.data).await?;
                     self.show(file.size(), self.size_bytes);
                 }
+                (TransferAnswer::Manifest { text }, Some(file)) => file.manifest = Some(text),
                 (TransferAnswer::Progress { done_bytes, total_bytes }, None) => self.show(done_bytes, total_bytes),
                 (TransferAnswer::Progress { .. }, Some(_)) => {}
                 _ => return Err(unexpected()),
@@ -147,6 +148,15 @@ mod tests {
         download(&frames, &dir.path().join("b.db")).await.unwrap();
         assert_eq!(std::fs::read(dir.path().join("b.db")).unwrap(), b"a\ncd");
         assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 1);
+    }
+
+    #[tokio::test]
+    async fn the_manifest_is_written_beside_the_snapshot() {
+        let dir = tempfile::tempdir().unwrap();
+        let manifest = TransferAnswer::Manifest { text: "{}".to_owned() }.into();
+        let frames = [started(1), TransferFrame::with_data(b"a"), manifest, verified(b"a")];
+        download(&frames, &dir.path().join("b.db")).await.unwrap();
+        assert_eq!(std::fs::read(dir.path().join("b.db.manifest")).unwrap(), b"{}");
     }
 
     #[tokio::test]

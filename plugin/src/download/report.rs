@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use lifeboat_cli::output::OutputFormat;
-use lifeboat_cli::transfer::{ReportedSignature, VerificationReport};
-use lifeboat_crds::Quantity;
+use lifeboat_cli::transfer::VerificationReport;
+use lifeboat_crds::signing::SignatureState;
 
 use crate::failure::CommandFailure;
 use crate::output::CommandAnswer;
@@ -17,14 +17,14 @@ pub fn render_report(
     file: Option<&Path>,
 ) -> Result<CommandAnswer, CommandFailure> {
     report.file = file.map(|file| file.display().to_string());
-    let revision = report.revision.map_or_else(|| "unknown".to_owned(), |revision| revision.to_string());
     let signature = match &report.signature {
-        ReportedSignature::Valid(key) => format!("signed by {key}, a key known on {node}"),
-        ReportedSignature::Unknown(key) => format!("signed by {key}, a key not known on {node}"),
-        ReportedSignature::Unsigned => "unsigned: the author of its manifest.json cannot be verified".to_owned(),
+        SignatureState::Valid(key) => format!("signed by {key}, a key known on {node}"),
+        SignatureState::Unknown(key) => format!("signed by {key}, a key not known on {node}"),
+        SignatureState::Unsigned | SignatureState::Invalid => {
+            "unsigned: the author of its manifest.json cannot be verified".to_owned()
+        }
     };
-    let size = Quantity::human(report.size_bytes);
-    let mut text = format!("{} is complete and intact: {size}, revision {revision}\n{signature}\n", report.backup_id);
+    let mut text = report.text(&signature);
     if let Some(file) = file {
         text += &format!(
             "{} is an etcd snapshot that you can use with `etcdutl snapshot restore {} …`\n",
@@ -67,7 +67,7 @@ pub(super) mod tests {
             revision: Some(7),
             content_hash: None,
             keys: Some(3),
-            signature: ReportedSignature::Unsigned,
+            signature: SignatureState::Unsigned,
             file: Some("named by the agent".to_owned()),
         }
     }

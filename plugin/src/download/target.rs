@@ -3,7 +3,8 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use lifeboat_cli::transfer::VerificationReport;
+use lifeboat_cli::progress::notice;
+use lifeboat_cli::transfer::{VerificationReport, manifest_path};
 use sha2::{Digest, Sha256};
 use tempfile::TempPath;
 use tokio::io::AsyncWriteExt;
@@ -41,6 +42,8 @@ pub struct PartialDownload {
     temporary: Option<TempPath>,
     size: u64,
     hash: Sha256,
+    /// Is written beside the snapshot, where a restore on a node looks for it.
+    pub manifest: Option<String>,
 }
 
 impl PartialDownload {
@@ -59,7 +62,7 @@ impl PartialDownload {
         // The full error names the temporary file, which the user does not know.
         let (file, temporary) = created.map_err(|error| unwritable(target, &error.kind().into()))?.into_parts();
         let (target, file) = (target.to_owned(), tokio::fs::File::from_std(file));
-        Ok(Self { target, file, temporary: Some(temporary), size: 0, hash: Sha256::new() })
+        Ok(Self { target, file, temporary: Some(temporary), size: 0, hash: Sha256::new(), manifest: None })
     }
 
     pub const fn size(&self) -> u64 {
@@ -95,10 +98,22 @@ impl PartialDownload {
                 kept.display()
             )));
         }
+        let beside = manifest_path(&self.target);
+        if let Some(Err(error)) = self.manifest.as_deref().map(|text| write_manifest(&beside, text)) {
+            notice(&format!("Warning: the snapshot is complete, but {} was not written: {error}", beside.display()));
+        }
         // Makes the name survive a power failure, on the systems that can sync a directory.
         let _ = std::fs::File::open(directory_of(&self.target)).and_then(|directory| directory.sync_all());
         Ok(())
     }
+}
+
+/// Replaces an existing manifest, as on a node: it belongs to an earlier snapshot of this name.
+fn write_manifest(path: &Path, text: &str) -> io::Result<()> {
+    let mut file = tempfile::NamedTempFile::new_in(directory_of(path))?;
+    io::Write::write_all(&mut file, text.as_bytes())?;
+    file.as_file().sync_all()?;
+    file.persist(path).map(drop).map_err(|refusal| refusal.error)
 }
 
 fn directory_of(file: &Path) -> &Path {

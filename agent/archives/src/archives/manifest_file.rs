@@ -2,9 +2,10 @@
 //! may lack. Reads and writes one small file.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use lifeboat_cli::input::read_regular_file;
+use lifeboat_cli::transfer::manifest_path;
 use lifeboat_crds::manifest::{Manifest, SealedManifest};
 use lifeboat_master::host::crashsafe::{FileWriteError, replace_file};
 
@@ -13,21 +14,16 @@ const LARGEST: u64 = 1 << 20;
 /// As the file beside it.
 const MODE: u32 = 0o600;
 
-/// Where the manifest of a file lies.
-fn path_of(file: &Path) -> PathBuf {
-    file.with_added_extension("manifest")
-}
-
 /// Leaves the manifest beside a file; one that is there is of a file that is no more.
 pub fn write_manifest_beside(file: &Path, manifest: &Manifest) -> Result<(), FileWriteError> {
-    let path = path_of(file);
+    let path = manifest_path(file);
     let unwritten = |error| FileWriteError { step: "written", path: path.clone(), source: io::Error::other(error) };
     replace_file(&path, &SealedManifest::unsigned(manifest.clone()).to_bytes().map_err(unwritten)?, MODE)
 }
 
 /// The manifest beside a file of this digest; nothing where there is none.
 pub fn read_manifest_beside(file: &Path, sha256: &[u8; 32]) -> Result<Option<Manifest>, String> {
-    let path = path_of(file);
+    let path = manifest_path(file);
     let unread = |why: String| format!("{} was ignored: {why}", path.display());
     let bytes = match read_regular_file(&path, LARGEST) {
         Ok(bytes) => bytes,
@@ -55,7 +51,7 @@ mod tests {
         write_manifest_beside(&file, &manifest).unwrap();
         assert_eq!(read_manifest_beside(&file, &[7; 32]), Ok(Some(manifest)));
         assert!(read_manifest_beside(&file, &[8; 32]).unwrap_err().contains("describes another file"));
-        std::fs::write(path_of(&file), "{}").unwrap();
+        std::fs::write(manifest_path(&file), "{}").unwrap();
         assert!(read_manifest_beside(&file, &[7; 32]).unwrap_err().contains("etcd.db.manifest was ignored"));
     }
 }

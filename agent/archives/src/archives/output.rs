@@ -6,10 +6,10 @@ use std::path::Path;
 use jiff::Timestamp;
 use lifeboat_cli::output::{OutputFormat, print_report, screen_width};
 use lifeboat_cli::rows::{BackupRow, COMPLETE, backup_table, describe};
+use lifeboat_cli::transfer::VerificationReport;
 use lifeboat_crds::backup::VerificationLevel;
 use lifeboat_crds::manifest::Manifest;
 use lifeboat_crds::signing::SignatureState;
-use lifeboat_crds::{BackupId, Quantity};
 use lifeboat_master::host::shell_words::shell_path;
 use lifeboat_snapshot::{CheckedSnapshot, ContentCheck};
 use serde::Serialize;
@@ -52,32 +52,6 @@ impl<'m> From<&'m FoundArchive> for ListedArchive<'m> {
     }
 }
 
-/// The result of verifying a backup.
-#[derive(Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-#[schemars(rename = "Proof")]
-pub struct ArchiveProof<'p> {
-    /// ID of the backup.
-    #[schemars(with = "String")]
-    backup_id: &'p BackupId,
-    /// The verification level that was reached.
-    verified: VerificationLevel,
-    /// Size of the snapshot in bytes.
-    size_bytes: u64,
-    /// SHA-256 of the snapshot, in hexadecimal.
-    sha256: String,
-    /// Latest revision in the snapshot; null if the database pages could not be read.
-    revision: Option<i64>,
-    /// Hash that identifies the content of the database.
-    content_hash: Option<String>,
-    /// Number of entries in the database.
-    keys: Option<u64>,
-    /// The result of verifying the signature of `manifest.json`.
-    signature: &'p SignatureState,
-    /// The file to which the snapshot was written; null if the backup was only verified.
-    file: Option<&'p Path>,
-}
-
 impl<'m> From<&'m FoundManifest> for ShownArchive<'m> {
     fn from(FoundManifest { manifest, signature }: &'m FoundManifest) -> Self {
         Self { manifest, signature, is_safety: manifest.is_safety() }
@@ -115,32 +89,35 @@ pub fn write_description(out: &mut (dyn Write + Send), format: OutputFormat, fou
     print_report(out, format, &describe(&fields, screen_width()), &ListedArchive::from(found))
 }
 
-/// Prints what was proven, and where the snapshot is now.
-pub fn write_proof(
-    out: &mut (dyn Write + Send),
-    format: OutputFormat,
-    FoundManifest { manifest, signature }: &FoundManifest,
-    facts: &CheckedSnapshot,
-    file: Option<&Path>,
-) -> io::Result<()> {
+/// The result of verifying a backup, for the node's commands and for the plugin.
+pub fn verification_report(found: &FoundManifest, facts: &CheckedSnapshot, file: Option<&Path>) -> VerificationReport {
     let database = match &facts.content {
         ContentCheck::Verified(database) => Some(database),
         ContentCheck::Unverified { reason: _ } => None,
     };
-    let proof = ArchiveProof {
-        backup_id: &manifest.backup_id,
+    VerificationReport {
+        backup_id: found.manifest.backup_id.to_string(),
         verified: if database.is_some() { VerificationLevel::Content } else { VerificationLevel::Checksum },
         size_bytes: facts.size,
         sha256: hex::encode(facts.file_sha256),
         revision: database.map(|database| database.revision),
         content_hash: database.map(|database| database.content_hash.to_string()),
         keys: database.map(|database| database.total_keys),
-        signature,
-        file,
-    };
-    let revision = database.map_or_else(|| "unknown".to_owned(), |database| database.revision.to_string());
-    let (id, size, signed) = (&manifest.backup_id, Quantity::human(facts.size), describe_signature(signature));
-    let mut text = format!("{id} is complete and intact: {size}, revision {revision}\n{signed}\n");
+        signature: found.signature.clone(),
+        file: file.map(|file| file.display().to_string()),
+    }
+}
+
+/// Prints what was proven, and where the snapshot is now.
+pub fn write_proof(
+    out: &mut (dyn Write + Send),
+    format: OutputFormat,
+    found: &FoundManifest,
+    facts: &CheckedSnapshot,
+    file: Option<&Path>,
+) -> io::Result<()> {
+    let report = verification_report(found, facts, file);
+    let mut text = report.text(&describe_signature(&found.signature));
     if let Some(file) = file {
         text += &format!(
             "The etcd snapshot was written to {}. To restore it, run: lifeboat restore plan --file {}\n",
@@ -148,7 +125,7 @@ pub fn write_proof(
             shell_path(file)
         );
     }
-    print_report(out, format, &text, &proof)
+    print_report(out, format, &text, &report)
 }
 
 #[cfg(test)]
