@@ -1,15 +1,18 @@
 //! Output for people and for programs. Names that others chose never steer the terminal.
 
 use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::io::{self, Write};
 
+use clap::ValueEnum;
+use clap::builder::{EnumValueParser, PossibleValue, TypedValueParser};
 use lifeboat_decisions::screen::steers_terminals;
 use serde::Serialize;
 
 /// Longer lines are hard to read.
 const MAX_WIDTH: usize = 120;
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum OutputFormat {
     #[default]
     #[value(alias = "table", alias = "wide")]
@@ -21,8 +24,35 @@ pub enum OutputFormat {
 #[derive(Clone, Copy, Debug, Default, clap::Args)]
 pub struct OutputArguments {
     /// Output format.
-    #[arg(short, long, value_enum, default_value_t, value_name = "FORMAT")]
+    #[arg(short, long, value_enum, default_value_t, value_name = "FORMAT", value_parser = FormatParser)]
     pub output: OutputFormat,
+}
+
+/// Explains `download -o FILE`, which users know from curl and Velero.
+#[derive(Clone)]
+struct FormatParser;
+
+impl TypedValueParser for FormatParser {
+    type Value = OutputFormat;
+
+    fn parse_ref(
+        &self,
+        command: &clap::Command,
+        argument: Option<&clap::Arg>,
+        value: &OsStr,
+    ) -> Result<OutputFormat, clap::Error> {
+        EnumValueParser::<OutputFormat>::new().parse_ref(command, argument, value).map_err(|error| {
+            if command.get_name() != "download" {
+                return error;
+            }
+            let message = "-o selects the format of the report: text, json or yaml. To name the file, use --file\n";
+            clap::Error::raw(error.kind(), message)
+        })
+    }
+
+    fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
+        Some(Box::new(OutputFormat::value_variants().iter().filter_map(ValueEnum::to_possible_value)))
+    }
 }
 
 impl OutputFormat {

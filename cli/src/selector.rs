@@ -12,7 +12,7 @@ pub const LATEST: &str = "latest";
 pub struct BackupFilter {
     /// Use the newest backup that was taken at or before this time, such as 2026-11-23T08:00:00Z, or at least this long
     /// ago, such as 90m.
-    #[arg(long, value_name = "TIME", alias = "not-after")]
+    #[arg(long, value_name = "TIME", aliases = ["not-after", "to"])]
     pub at: Option<Moment>,
     /// With `latest` or --at, consider only the backups of this schedule.
     #[arg(long, value_name = "NAME", alias = "from-schedule")]

@@ -54,7 +54,7 @@ pub struct DownloadArguments {
 pub struct BackupReaderArguments {
     /// File with the age identity (private key) that decrypts an encrypted backup. The identity is sent to the agent,
     /// and is never written to a disk in the cluster.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", env = "LIFEBOAT_IDENTITY")]
     pub identity: Option<PathBuf>,
     /// Control-plane node whose agent reads the backup. [default: a node that is not the etcd leader]
     #[arg(long, value_name = "NODE", alias = "master")]

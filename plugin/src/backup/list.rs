@@ -2,19 +2,21 @@
 
 use std::cmp::Reverse;
 
+use clap::CommandFactory;
 use kube::ResourceExt;
 use lifeboat_cli::output::OutputFormat;
+use lifeboat_cli::progress::notice;
 use lifeboat_cli::rows::{
     BackupArchive, BackupObject, BackupRow, BackupSnapshot, BackupVerification, COMPLETE, backup_table,
 };
 use lifeboat_cli::selector::{LATEST, WantedBackup};
 use lifeboat_crds::backup::ExpiryDecision;
 use lifeboat_crds::condition::find;
-use lifeboat_crds::{ConditionType, EtcdBackup, label};
+use lifeboat_crds::{ConditionType, EtcdBackup, EtcdBackupSchedule, label};
 use lifeboat_decisions::retention::is_deletion_requested;
 
 use super::pin::pin_reason;
-use crate::cli::{ListBackupsArguments, ReleasedListArguments};
+use crate::cli::{ListBackupsArguments, PluginCli, ReleasedListArguments};
 use crate::cluster::ClusterConnection;
 use crate::description::readable;
 use crate::failure::CommandFailure;
@@ -42,6 +44,16 @@ pub async fn run_released_list(
         return run_list(cluster, &ListBackupsArguments { backup: None, schedule, output }).await;
     }
     let objects = cluster.list::<EtcdBackup>(&of_schedule(schedule.as_deref())).await?;
+    let is_noun = |word: &&str| PluginCli::command().find_subcommand(word).is_some_and(clap::Command::has_subcommands);
+    if let Some(noun) = schedule.as_deref().filter(is_noun)
+        && objects.is_empty()
+        && cluster.get::<EtcdBackupSchedule>(noun).await.is_err()
+    {
+        notice(&format!(
+            "This list is empty, because `list NAME` with -o shows the backups of a schedule named {noun}. You \
+             probably want: kubectl lifeboat {noun} list -o json"
+        ));
+    }
     Ok(CommandAnswer::well(render(output.output, "", &object_list(objects))?))
 }
 

@@ -44,8 +44,10 @@ pub enum BackupCommand {
         confirmation: Confirmation,
     },
     /// Protect a backup from deletion, by retention or by any command, until you unpin it.
+    #[command(aliases = aliases::PIN)]
     Pin(PinBackupArguments),
     /// Remove the pin from a backup, so that its schedule's retention applies again.
+    #[command(aliases = aliases::UNPIN)]
     Unpin(BackupSelector),
     /// Browse a backup with kubectl: an agent runs a read-only API server on a copy of it.
     ///
@@ -110,7 +112,7 @@ pub struct OpenBackupArguments {
     #[arg(long = "for", value_name = "DURATION", default_value = "1h", value_parser = parse_lifetime)]
     pub lifetime: Duration,
     /// File with the age identity that decrypts the backup. The identity is never written to a disk in the cluster.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", env = "LIFEBOAT_IDENTITY")]
     pub identity: Option<PathBuf>,
     /// Control-plane node that opens the backup. [default: a node that is not the etcd leader]
     #[arg(long = "node", alias = "master", value_name = "NODE")]

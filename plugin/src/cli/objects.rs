@@ -27,7 +27,7 @@ pub struct ObjectSelection {
     #[arg(long, value_name = "KUBECONFIG", env = "LIFEBOAT_OPENED")]
     pub opened: Option<PathBuf>,
     /// File with the age identity that decrypts BACKUP. The identity is never written to a disk in the cluster.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", env = "LIFEBOAT_IDENTITY")]
     pub identity: Option<PathBuf>,
     /// Control-plane node that opens BACKUP. [default: a node that is not the etcd leader]
     #[arg(long = "node", alias = "master", value_name = "NODE")]
