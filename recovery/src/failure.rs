@@ -2,6 +2,8 @@
 
 use kube::core::Status;
 
+const DAILY_ROLE: &str = "lifeboat-daily";
+
 /// What a person may not do, as the API server would check it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AccessRight {
@@ -21,10 +23,11 @@ impl AccessRight {
         if self.group != lifeboat_crds::GROUP {
             return None;
         }
-        Some(match self.verb {
-            "get" | "list" | "watch" => "lifeboat-view",
-            "approve" => "lifeboat-restore-approver",
-            "open" => "lifeboat-backup-opener",
+        Some(match (self.verb, self.resource.as_str()) {
+            ("get" | "list" | "watch", _) => "lifeboat-view",
+            ("approve", _) => "lifeboat-restore-approver",
+            ("open", _) => "lifeboat-backup-opener",
+            ("create", "etcdbackups" | "etcdrestores") | ("patch", "etcdbackups" | "etcdbackupschedules") => DAILY_ROLE,
             _ => "lifeboat-edit",
         })
     }
@@ -101,7 +104,15 @@ impl CommandFailure {
 }
 
 fn role_hint(right: &AccessRight) -> String {
-    right.role().map(|role| format!(" (granted by the ClusterRole {role})")).unwrap_or_default()
+    match right.role() {
+        // An admission policy limits what this role may write.
+        Some(DAILY_ROLE) => format!(
+            " (the ClusterRole {DAILY_ROLE} is enough to back up, pin, pause, resume and plan a restore; other \
+             changes need lifeboat-edit, which is equivalent to cluster-admin)"
+        ),
+        Some(role) => format!(" (granted by the ClusterRole {role})"),
+        None => String::new(),
+    }
 }
 
 /// An error and what lies below it: "client error (Connect)" alone says nothing.
@@ -135,11 +146,10 @@ mod tests {
         };
         let forbidden = r#"etcdbackups.etcd.lifeboat.dev is forbidden: User "jo" cannot patch resource "etcdbackups""#;
         let missing = of(forbidden, 403);
-        assert_eq!(
-            missing.to_string(),
-            "missing permission: patch etcdbackups.etcd.lifeboat.dev in namespace lifeboat (granted by the ClusterRole \
-             lifeboat-edit)"
-        );
+        for words in ["patch etcdbackups.etcd.lifeboat.dev in namespace lifeboat", "lifeboat-daily", "lifeboat-edit"] {
+            assert!(missing.to_string().contains(words), "{missing}");
+        }
+        assert_eq!(right("delete", None).role(), Some("lifeboat-edit"));
         let policy = "ValidatingAdmissionPolicy 'x' denied request: user jo may not set spec.approval";
         assert_eq!(of(policy, 403), CommandFailure::Refused(policy.to_owned()));
         let webhook = r#"admission webhook "strict" denied the request: images cannot be latest"#;

@@ -224,11 +224,11 @@ async fn a_viewer_sees_the_status_and_learns_which_role_could_do_more() -> Resul
     let health = viewer.lifeboat(&format!("{here} doctor -o json"), 0, &[]).await?.json()?;
     let is_about_backups = |check: &&Value| {
         text(check, "/finding").contains("patch etcdbackupschedules")
-            && text(check, "/cure").contains("--clusterrole=lifeboat-edit")
+            && text(check, "/cure").contains("--clusterrole=lifeboat-daily")
     };
     ensure!(checks(&health, "rights", "notice").iter().any(is_about_backups), "{health:#}");
     for line in [format!("{here} backup {name}"), format!("{here} pin {backup} --reason r")] {
-        viewer.lifeboat(&line, 1, &["patch etcdbackup", "lifeboat-edit"]).await?;
+        viewer.lifeboat(&line, 1, &["patch etcdbackup", "lifeboat-daily"]).await?;
     }
     cluster.shutdown().await
 }

@@ -17,6 +17,9 @@ use crate::description::only_one;
 use crate::failure::CommandFailure;
 use crate::output::CommandAnswer;
 
+/// How the admission policy of the role lifeboat-daily refuses a second run.
+const RUN_LIMIT: &str = "only once between two scheduled runs";
+
 pub async fn run_create(
     cluster: &ClusterConnection,
     arguments: &CreateBackupArguments,
@@ -36,7 +39,12 @@ pub async fn run_create(
     };
     if let (None, None, Some(schedule)) = (name, location, &schedule) {
         notice(&format!("Running schedule {}, whose retention applies to this backup.", schedule.name_any()));
-        return run_schedule(cluster, &schedule.name_any(), *wait).await;
+        match run_schedule(cluster, &schedule.name_any(), *wait).await {
+            Err(CommandFailure::Refused(why)) if why.contains(RUN_LIMIT) => {
+                notice("Your role may not run the schedule again yet, so this backup will not belong to it.");
+            }
+            answer => return answer,
+        }
     }
     let template = schedule.map(|schedule| schedule.spec.template.spec.in_whole_bytes());
     let location = location.as_deref().or(template.as_ref().map(|spec| spec.location_ref.name.as_str()));
@@ -103,6 +111,11 @@ async fn wait_for_backup(cluster: &ClusterConnection, name: &str) -> Result<Comm
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_chart_refuses_a_second_run_with_the_expected_words() {
+        assert!(include_str!("../../../charts/lifeboat/templates/daily-policy.yaml").contains(RUN_LIMIT));
+    }
 
     #[test]
     fn the_only_location_that_can_be_written_is_the_default() {
