@@ -29,7 +29,8 @@ pub fn load_kubeconfig(named: Option<&Path>) -> Result<Kubeconfig, String> {
     let listed = std::env::var_os("KUBECONFIG").unwrap_or_default();
     let mut paths = std::env::split_paths(&listed).filter(|path| !path.as_os_str().is_empty()).peekable();
     if paths.peek().is_none() {
-        return Kubeconfig::read().map_err(|error| with_causes(&error));
+        let home = std::env::home_dir().ok_or("there is no home directory; specify a file with --kubeconfig")?;
+        return read(&home.join(".kube").join("config"));
     }
     paths
         .try_fold(Kubeconfig::default(), |merged, path| merged.merge(read(&path)?).map_err(|error| with_causes(&error)))
