@@ -10,8 +10,8 @@ pub const LATEST: &str = "latest";
 /// Narrows `latest` to a time or a schedule.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct BackupFilter {
-    /// Use the newest backup that was taken at or before this time, such as 2026-11-23T08:00:00Z, or at least this long
-    /// ago, such as 90m.
+    /// Use the newest backup taken at or before TIME. TIME is a timestamp (2026-11-23T08:00:00Z) or a duration (90m
+    /// means 90 minutes ago).
     #[arg(long, value_name = "TIME", aliases = ["not-after", "to"])]
     pub at: Option<Moment>,
     /// With `latest` or --at, consider only the backups of this schedule.

@@ -116,8 +116,8 @@ pub enum PluginCommand {
     /// Objects that were deleted since the backup come back. Existing objects are not overwritten unless you add
     /// --replace. Select a whole namespace with -n, individual objects with KIND/NAME, or objects by label with -l.
     ///
-    /// The backup is pinned first. If some objects were rejected or had to wait, run the command again. The output of
-    /// -o includes the values of Secrets.
+    /// The backup is pinned first. If an object was not created, for example because its namespace is still being
+    /// deleted, fix the cause and run the command again. The output of -o includes the values of Secrets.
     Recover(RecoverArguments),
     /// List the etcd members, or repair one.
     #[command(subcommand, aliases = aliases::MEMBER)]

@@ -97,7 +97,8 @@ impl<'o> ObjectHistory<'o> {
     pub fn text(&self) -> String {
         let conditions = self.conditions.iter().map(|condition| {
             let since = format_time(condition.last_transition_time.0);
-            [condition.type_.clone(), condition.status.clone(), condition.reason.clone(), since].map(Some)
+            let Condition { type_, status, reason, message, .. } = condition;
+            [type_, status, reason, &since, message].map(|cell| Some(cell.clone()).filter(|cell| !cell.is_empty()))
         });
         let row = |event: &EventRow| {
             [event.time.map(format_time), event.type_.clone(), event.reason.clone(), event.message.clone()]
@@ -106,7 +107,7 @@ impl<'o> ObjectHistory<'o> {
             Ok(events) => table("recent events", ["TIME", "TYPE", "REASON", "MESSAGE"], events.iter().map(row)),
             Err(failure) => format!("Not shown: {failure}\n"),
         };
-        let conditions = table("conditions yet", ["TYPE", "STATUS", "REASON", "SINCE"], conditions);
+        let conditions = table("conditions yet", ["TYPE", "STATUS", "REASON", "SINCE", "MESSAGE"], conditions);
         format!("\nConditions:\n{conditions}\nEvents:\n{events}")
     }
 

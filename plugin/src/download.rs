@@ -52,7 +52,7 @@ pub struct DownloadArguments {
 
 #[derive(Debug, clap::Args)]
 pub struct BackupReaderArguments {
-    /// File with the age identity (private key) that decrypts an encrypted backup. The identity is sent to the agent,
+    /// Private key file (from `age-keygen`) that decrypts an encrypted backup. The key is sent to the agent,
     /// and is never written to a disk in the cluster.
     #[arg(long, value_name = "FILE", env = "LIFEBOAT_IDENTITY")]
     pub identity: Option<PathBuf>,

@@ -216,13 +216,13 @@ fn creation(
         body["metadata"]["annotations"][AWAITED_OWNERS] = json!(Value::Array(owners.awaited).to_string());
     }
     if !owners.gone.is_empty() {
-        notes.push(format!("comes back without its owner {}, which is gone", owners.gone.join(", ")));
+        notes.push(format!("recovered without its owner {}, which no longer exists", owners.gone.join(", ")));
     }
     if identity.kind.is("", "Service") {
         notes.extend(taken.notes_on(object));
     }
     if !input.wanted.contains(identity) {
-        notes.push("needed by others that come back".to_owned());
+        notes.push("required by other recovered objects".to_owned());
     }
     RecoveryStep { identity: identity.clone(), action: RecoveryAction::Create, body, notes }
 }
@@ -298,8 +298,8 @@ fn look_at_volume(
             plan.notes.extend((creation.is_some() || is_waiting).then(|| (claim.clone(), words)));
             return;
         }
-        "was set to be deleted with it (not checked: if somebody has saved it, do this with the right to list \
-         persistentvolumes instead)"
+        "was set to be deleted with it (not checked: if it may still exist, run the recovery with permission to list \
+         persistentvolumes)"
     } else {
         match decide_volume(claim, living, input.living.get(&volume), created.contains(&volume)) {
             VolumeFate::Bound => return,

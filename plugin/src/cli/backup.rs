@@ -16,8 +16,8 @@ use crate::download;
 pub enum BackupCommand {
     /// Back up etcd now.
     ///
-    /// Without NAME and --location, this runs a schedule, and that schedule's retention applies to the backup. Any
-    /// other backup belongs to no schedule, and is kept until you delete it.
+    /// If you give neither NAME nor --location, this runs a schedule, whose retention deletes the backup later. If you
+    /// give either, or no schedule can be run, the backup is kept until you delete it.
     Create(CreateBackupArguments),
     /// List backups, newest first.
     #[command(aliases = aliases::LIST)]
@@ -36,6 +36,8 @@ pub enum BackupCommand {
     #[command(aliases = aliases::DOWNLOAD)]
     Download(download::DownloadArguments),
     /// Permanently delete a backup from its location. Shows the plan and asks for confirmation.
+    ///
+    /// With --yes, specify the backup by its name or ID.
     #[command(aliases = aliases::DELETE)]
     Delete {
         #[command(flatten)]
@@ -64,7 +66,7 @@ pub enum BackupCommand {
 pub struct CreateBackupArguments {
     /// Name for the backup. [default: generated]
     pub name: Option<String>,
-    /// Use the location and the settings of this schedule. [default: the only schedule]
+    /// Use the location and the settings of this schedule. If there is exactly one schedule, it is the default.
     #[arg(long, value_name = "NAME", alias = "from-schedule")]
     pub schedule: Option<String>,
     /// Store the backup in this location. [default: the schedule's location, or the only location]
@@ -111,7 +113,8 @@ pub struct OpenBackupArguments {
     /// Close the backup after this duration, such as 90m.
     #[arg(long = "for", value_name = "DURATION", default_value = "1h", value_parser = parse_lifetime)]
     pub lifetime: Duration,
-    /// File with the age identity that decrypts the backup. The identity is never written to a disk in the cluster.
+    /// Private key file (from `age-keygen`) that decrypts the backup. The key is never written to a disk in the
+    /// cluster.
     #[arg(long, value_name = "FILE", env = "LIFEBOAT_IDENTITY")]
     pub identity: Option<PathBuf>,
     /// Control-plane node that opens the backup. [default: a node that is not the etcd leader]

@@ -23,10 +23,10 @@ pub struct ObjectSelection {
     pub from_backup: Option<String>,
     #[command(flatten)]
     pub filter: BackupFilter,
-    /// Kubeconfig of a backup that is already open.
+    /// Use a backup that is already open: the kubeconfig file that `backup open` printed.
     #[arg(long, value_name = "KUBECONFIG", env = "LIFEBOAT_OPENED")]
     pub opened: Option<PathBuf>,
-    /// File with the age identity that decrypts BACKUP. The identity is never written to a disk in the cluster.
+    /// Private key file (from `age-keygen`) that decrypts BACKUP. The key is never written to a disk in the cluster.
     #[arg(long, value_name = "FILE", env = "LIFEBOAT_IDENTITY")]
     pub identity: Option<PathBuf>,
     /// Control-plane node that opens BACKUP. [default: a node that is not the etcd leader]
@@ -70,8 +70,8 @@ pub struct DiffArguments {
     /// Which objects.
     #[command(flatten)]
     pub selection: ObjectSelection,
-    /// Kubeconfig of a second open backup to compare with, instead of the running cluster. You can also specify a
-    /// second BACKUP by name.
+    /// Kubeconfig of a second open backup to compare with, instead of the running cluster. To compare two backups by
+    /// name, run `backup diff BACKUP1 BACKUP2`.
     #[arg(long, value_name = "KUBECONFIG")]
     pub with: Option<PathBuf>,
     /// Also compare the status of the objects.

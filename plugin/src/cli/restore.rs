@@ -42,17 +42,19 @@ pub enum PluginRestoreCommand {
         #[command(flatten)]
         output: OutputArguments,
     },
-    /// Cancel a restore. This has no effect if the nodes have already committed to the restored data.
+    /// Cancel a restore. You can cancel until the nodes have decided to keep the restored data.
     Cancel {
         /// Name of the EtcdRestore.
         restore: String,
     },
-    /// Undo a restore by restoring its safety backup. Shows the plan and asks before anything is changed.
-    Undo(UndoRestoreArguments),
-    /// Re-apply Lifeboat's schedules, locations and store credentials as they were before a restore.
+    /// Undo a restore, from the backup that Lifeboat took just before it (the safety backup).
     ///
-    /// Also deletes the schedules and locations that the restore brought back; their backups are kept. The command
-    /// reads the old data on the control-plane nodes, so run it before `lifeboat restore cleanup`.
+    /// Shows the plan, asks for confirmation, and follows the restore.
+    Undo(UndoRestoreArguments),
+    /// Put back Lifeboat's own schedules, locations and bucket credentials, which a restore also reverts.
+    ///
+    /// If you had deleted a schedule or location and the restore re-created it, it is deleted again. Its backups are
+    /// kept. The command reads the old data on the control-plane nodes, so run it before `lifeboat restore cleanup`.
     Reapply {
         /// Name of the EtcdRestore.
         restore: String,
@@ -81,18 +83,20 @@ pub struct RestoreArguments {
     /// The schedule. The positional argument is then the name for the new EtcdRestore.
     #[arg(long, hide = true, value_name = "SCHEDULE", conflicts_with_all = ["from_backup", "schedule"])]
     pub from_schedule: Option<String>,
-    /// A control-plane node that is destroyed, or that you will wipe before you power it on. Can be repeated.
+    /// Restore without this control-plane node. It must be destroyed, or stay powered off until you have erased its
+    /// disks. Can be repeated.
     #[arg(long, value_name = "NODE")]
     pub lost: Vec<String>,
-    /// Pause after the nodes have committed and before any API server starts. To continue, run
+    /// Restore etcd but keep the API servers stopped, for example to restore volumes first. To continue, run
     /// `lifeboat restore release` on each control-plane node.
     #[arg(long, alias = "hold-before-release")]
     pub hold: bool,
-    /// File on every control-plane node with the age identity that decrypts the backup. The key never enters the
-    /// cluster.
+    /// File on every control-plane node with the private key that decrypts the backup. The key is never sent through
+    /// the Kubernetes API.
     #[arg(long, value_name = "PATH", conflicts_with = "identity_secret")]
     pub identity_file: Option<String>,
-    /// Secret in Lifeboat's namespace that contains the age identity, and the key in that Secret.
+    /// Name of a Secret in Lifeboat's namespace, and of its data field that has the private key, such as
+    /// backup-key/key.txt.
     #[arg(long, value_name = "SECRET/KEY", value_parser = parse_secret_key)]
     pub identity_secret: Option<SecretKey>,
     /// Restore even if the encryption configuration cannot read the backup's Secrets or other objects.
@@ -153,13 +157,15 @@ pub struct ApproveRestoreArguments {
 pub struct UndoRestoreArguments {
     /// Name of the EtcdRestore to undo.
     pub restore: String,
-    /// A control-plane node that is destroyed, or that you will wipe before you power it on. Can be repeated.
+    /// Restore without this control-plane node. It must be destroyed, or stay powered off until you have erased its
+    /// disks. Can be repeated.
     #[arg(long, value_name = "NODE")]
     pub lost: Vec<String>,
-    /// File on every control-plane node with the age identity for the safety backup. [default: same as the restore]
+    /// File on every control-plane node with the private key for the safety backup. [default: same as the restore]
     #[arg(long, value_name = "PATH", conflicts_with = "identity_secret")]
     pub identity_file: Option<String>,
-    /// Secret in Lifeboat's namespace that contains the age identity, and the key in that Secret.
+    /// Name of a Secret in Lifeboat's namespace, and of its data field that has the private key, such as
+    /// backup-key/key.txt.
     #[arg(long, value_name = "SECRET/KEY", value_parser = parse_secret_key)]
     pub identity_secret: Option<SecretKey>,
     /// Undo even if the encryption configuration cannot read the safety backup's Secrets or other objects.
@@ -179,6 +185,6 @@ pub struct SecretKey {
 fn parse_secret_key(text: &str) -> Result<SecretKey, String> {
     let parts = text.split_once('/').filter(|(name, key)| !name.is_empty() && !key.is_empty());
     let (name, key) = parts
-        .ok_or_else(|| "specify it as SECRET/KEY: the name of the Secret, and the key in that Secret".to_owned())?;
+        .ok_or_else(|| "specify it as SECRET/KEY: the name of the Secret, and the name of its data field".to_owned())?;
     Ok(SecretKey { name: name.to_owned(), key: key.to_owned() })
 }

@@ -31,7 +31,6 @@ pub fn outcome_text(restore: &EtcdRestore) -> String {
         &status.safety_backup
     {
         let id = status.restore_id.as_deref().unwrap_or("latest");
-        let file = location.as_ref().map(|name| format!("/var/lib/lifeboat/locations/{name}/location.yaml"));
         screen.gap();
         screen.paragraph(&format!("To undo this restore, from safety backup {backup_id}:"));
         let decryption = restore.spec.cluster.as_ref().and_then(|request| request.decryption.as_ref());
@@ -48,9 +47,9 @@ pub fn outcome_text(restore: &EtcdRestore) -> String {
             ));
         }
         let identity = if *encrypted { " --identity KEYFILE" } else { "" };
-        let file = file.as_deref().unwrap_or("FILE");
+        let location = location.as_deref().unwrap_or("FILE");
         screen.paragraph(&format!("If the Kubernetes API is down, run as root on {node_name}:"));
-        screen.verbatim(&format!("lifeboat restore undo {id} --location {file}{identity}"));
+        screen.verbatim(&format!("lifeboat restore undo {id} --location {location}{identity}"));
     }
     let Some(health) = condition(restore, ConditionType::ClusterHealthy) else { return screen.into_text() };
     screen.gap();

@@ -53,7 +53,7 @@ async fn fetch_newest(
     found.into_iter().max_by_key(|settings| settings.revision).ok_or_else(|| {
         CommandFailure::NotDone(format!(
             "no agent returned the earlier settings ({}). To re-apply them without an agent, run on a control-plane \
-             node: lifeboat restore reapply --restore {}",
+             node: lifeboat restore reapply {}",
             failures.join("; "),
             request.restore_id
         ))
