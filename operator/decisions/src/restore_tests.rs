@@ -1500,30 +1500,40 @@ fn every_row_of_the_page_is_as_shown() {
     let mut missing = world(json!({}));
     missing.backups.clear();
     at_second(
-        "backup missing, first minute",
+        "backup not found, in the first minute",
         missing.clone(),
         0,
         reconciling,
         ExpectedReady::Troubled("ArchiveMissing"),
     );
     missing.step(0);
-    at_second("backup missing, later", missing, 60, stalled, ExpectedReady::Failed("ArchiveMissing"));
+    at_second("backup not found after a minute", missing, 60, stalled, ExpectedReady::Failed("ArchiveMissing"));
     let mut nowhere = world(json!({}));
     nowhere.locations.clear();
     nowhere.step(0);
-    at_second("location missing, later", nowhere, 60, stalled, ExpectedReady::Failed("LocationMissing"));
+    at_second("location not found after a minute", nowhere, 60, stalled, ExpectedReady::Failed("LocationMissing"));
     let mut unfinished = world(json!({}));
     unfinished.backups = vec![backup(json!({}))];
-    at_second("backup still running", unfinished, 0, reconciling, ExpectedReady::Unknown("Pending"));
+    at_second("backup is still running", unfinished, 0, reconciling, ExpectedReady::Unknown("Pending"));
     let mut alone = world(json!({}));
     alone.members.clear();
-    at_second("no agent answers", alone, 0, reconciling, ExpectedReady::Unknown("NoHealthyMember"));
+    at_second("no agent responds", alone, 0, reconciling, ExpectedReady::Unknown("NoHealthyMember"));
     let mut planning = world(json!({}));
     planning.step(0);
-    at_second("plan is being made", planning.clone(), 1, reconciling, ExpectedReady::Unknown("Planning"));
+    at_second("planning is in progress", planning.clone(), 1, reconciling, ExpectedReady::Unknown("Planning"));
     for (situation, reason, marker, show) in [
-        ("plan cannot be made yet", "LocationUnavailable", reconciling, ExpectedReady::Troubled("LocationUnavailable")),
-        ("plan cannot be made", "AccessDenied", stalled, ExpectedReady::Failed("AccessDenied")),
+        (
+            "planning failed with a temporary error",
+            "LocationUnavailable",
+            reconciling,
+            ExpectedReady::Troubled("LocationUnavailable"),
+        ),
+        (
+            "planning failed with an error that you must fix",
+            "AccessDenied",
+            stalled,
+            ExpectedReady::Failed("AccessDenied"),
+        ),
     ] {
         let mut trying = planning.clone();
         trying.agent_says(Some(json!({"error": {"reason": reason, "message": "no"}})));
@@ -1532,23 +1542,41 @@ fn every_row_of_the_page_is_as_shown() {
     planning.reports(json!({"findings": [{"kind": "OtherCluster", "message": "words"}]}));
     at_second("plan has blockers", planning, 1, failed, ExpectedReady::Failed("PlanRefused"));
     let awaiting = ExpectedReady::Unknown("AwaitingApproval");
-    at_second("plan awaits approval", RestoreScenario::planned(), 20, Some("PlanReady"), awaiting);
+    at_second("plan is waiting for approval", RestoreScenario::planned(), 20, Some("PlanReady"), awaiting);
     let mut wrong = RestoreScenario::planned();
     wrong.set(json!({"spec": {"approval": "0000-0000"}}));
-    at_second("approval of another plan", wrong, 20, Some("PlanReady"), awaiting);
-    at_second("under way", RestoreScenario::ordered(), 30, Some("Approved"), ExpectedReady::Unknown("Running"));
+    at_second("approval code does not match the current plan", wrong, 20, Some("PlanReady"), awaiting);
+    at_second(
+        "restore is running",
+        RestoreScenario::ordered(),
+        30,
+        Some("Approved"),
+        ExpectedReady::Unknown("Running"),
+    );
     let mut cancelled = RestoreScenario::planned();
     cancelled.set(json!({"spec": {"cancel": true}}));
-    at_second("cancelled before it began", cancelled, 20, failed, ExpectedReady::Failed("Cancelled"));
+    at_second("restore was cancelled before it started", cancelled, 20, failed, ExpectedReady::Failed("Cancelled"));
     let mut unwritten = RestoreScenario::ordered();
     unwritten.agent_says(Some(json!({"error": {"reason": "LocationUnavailable", "message": "no"}})));
-    at_second("order not written", unwritten, 30, failed, ExpectedReady::Failed("LocationUnavailable"));
-    at_second("outcome unknown", RestoreScenario::ordered(), 90_000, failed, ExpectedReady::Failed("DeadlineExceeded"));
+    at_second(
+        "restore request could not be written",
+        unwritten,
+        30,
+        failed,
+        ExpectedReady::Failed("LocationUnavailable"),
+    );
+    at_second(
+        "no node reported the outcome in time",
+        RestoreScenario::ordered(),
+        90_000,
+        failed,
+        ExpectedReady::Failed("DeadlineExceeded"),
+    );
     for (situation, outcome, spec, marker, show) in [
-        ("restored", "Restored", Value::Null, Some("Complete"), ExpectedReady::Current("Restored")),
-        ("rolled back", "RolledBack", Value::Null, Some("RolledBack"), ExpectedReady::Failed("RolledBack")),
+        ("restore succeeded", "Restored", Value::Null, Some("Complete"), ExpectedReady::Current("Restored")),
+        ("restore was rolled back", "RolledBack", Value::Null, Some("RolledBack"), ExpectedReady::Failed("RolledBack")),
         (
-            "name used before",
+            "restore with this name has already run",
             "Restored",
             json!(r#"{"cluster":{"from":{}}}"#),
             failed,
@@ -1561,22 +1589,34 @@ fn every_row_of_the_page_is_as_shown() {
     }
     let mut before = RestoreScenario::planned();
     before.tell(0, "Restored", json!({"ref": "another"}));
-    at_second("older than the last restore", before, 2_000, failed, ExpectedReady::Failed("Superseded"));
+    at_second("request is older than the last restore", before, 2_000, failed, ExpectedReady::Failed("Superseded"));
     let mut blocked = one_member();
     blocked.step(0);
     blocked.agent_says(Some(member_report(json!([{"kind": "NoQuorum", "message": "words"}]))));
-    at_second("one member: no quorum without it", blocked, 10, failed, ExpectedReady::Failed("PlanRefused"));
-    at_second("one member: awaits approval", RestoreScenario::member_planned(), 20, Some("PlanReady"), awaiting);
     at_second(
-        "one member: under way",
+        "member repair: the other members have no quorum",
+        blocked,
+        10,
+        failed,
+        ExpectedReady::Failed("PlanRefused"),
+    );
+    at_second(
+        "member repair is waiting for approval",
+        RestoreScenario::member_planned(),
+        20,
+        Some("PlanReady"),
+        awaiting,
+    );
+    at_second(
+        "member repair is running",
         RestoreScenario::member_begun(),
         30,
         Some("Approved"),
         ExpectedReady::Unknown("Running"),
     );
     for (situation, rejoined, marker, show) in [
-        ("one member: done", true, Some("Complete"), ExpectedReady::Current("Restored")),
-        ("one member: rolled back", false, Some("RolledBack"), ExpectedReady::Failed("RolledBack")),
+        ("member repair succeeded", true, Some("Complete"), ExpectedReady::Current("Restored")),
+        ("member repair was rolled back", false, Some("RolledBack"), ExpectedReady::Failed("RolledBack")),
     ] {
         let mut ended = RestoreScenario::member_begun();
         ended.agent_says(Some(json!({"ended": {"restoreId": "01", "rejoined": rejoined, "message": "words"}})));
