@@ -122,6 +122,8 @@ async fn an_altered_archive_or_manifest_is_refused_and_leaves_no_file() -> Resul
 
     let mut manifest: Value = serde_json::from_slice(&std::fs::read(place.join("manifest.json"))?)?;
     manifest["payload"]["snapshot"]["member"] = json!("altered");
+    // The store keeps a checksum with the old file, and would refuse to serve it.
+    std::fs::remove_file(place.join("manifest.json"))?;
     std::fs::write(place.join("manifest.json"), manifest.to_string())?;
     for line in &lines {
         admin.lifeboat(line, 1, &["INVALID", text(&manifest, "/payload/backupId")]).await?;
