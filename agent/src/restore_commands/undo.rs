@@ -6,6 +6,7 @@ use lifeboat_archives::archives::ArchiveLocationArguments;
 use lifeboat_cli::selector::WantedBackup;
 use lifeboat_crds::mark::Outcome;
 use lifeboat_crds::order::{OrderedSafety, RestoreId};
+use lifeboat_restore::file::outcome::FileRestoreResult;
 use lifeboat_restore::host_restores::HostRestoreError;
 use lifeboat_restore::host_restores::local_status::local_restores;
 use lifeboat_restore::host_restores::restore_host::{RestoreHost, discover_restore_host};
@@ -74,6 +75,16 @@ fn find_restore(host: &RestoreHost, wanted: Option<&str>) -> Result<RestoreId, H
         Some(id) => restore.restore_id.as_str() == id,
         None => restore.outcome == Some(Outcome::Committed),
     });
+    let is_latest = |file: &FileRestoreResult| found.as_ref().is_none_or(|found| found.time <= Some(file.start_time));
+    // A failed one counts too: its result has replaced that of any earlier restore from a file.
+    if let Some(file) = FileRestoreResult::last(&host.place).filter(|file| wanted.is_none() && is_latest(file)) {
+        let old_data = file.old_data.map(|path| host.place.data_dir.join(path)).filter(|path| path.exists());
+        let kept = old_data.map(|path| format!(" The old data is kept in {}.", path.display())).unwrap_or_default();
+        return Err(HostRestoreError::Refused(format!(
+            "the latest restore on this node was from a file, so it has no safety backup to restore.{kept} To undo an \
+             earlier restore and lose all changes since then, specify its ID from `lifeboat restore list`"
+        )));
+    }
     let Some(restore) = found else {
         let which = wanted.map_or_else(|| "no completed restore".to_owned(), |id| format!("no restore {id}"));
         return Err(HostRestoreError::Refused(format!(
