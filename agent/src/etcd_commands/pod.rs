@@ -16,6 +16,8 @@ use lifeboat_master::host::encoding::decode_text;
 use lifeboat_master::host::static_pod::parse_static_pod;
 use lifeboat_master::node::{LocalMaster, NodeArguments};
 use lifeboat_restore::file::journal::find_unfinished_exchange;
+use lifeboat_restore::file::prepared::record_link;
+use lifeboat_restore::file::waiting::FILE_RESTORE_IN_PROGRESS;
 use lifeboat_restore::member::quorum::{client_urls, guess_client_urls};
 use serde::Serialize;
 
@@ -142,6 +144,9 @@ pub fn is_missing(node: &LocalMaster) -> Option<String> {
 /// What the next start of etcd would do otherwise with the supervisor than without it must be over first: an order that
 /// waits would be carried out by one that is put in, and data that is held back would be served where it is taken out.
 fn check_nothing_is_pending(place: &EtcdDirectories, is_install: bool) -> Result<(), CommandError> {
+    if record_link(place).exists() {
+        return Err(CommandError::Refused(FILE_RESTORE_IN_PROGRESS.to_owned()));
+    }
     let files = [place.restore_db(), place.failed(), place.command()];
     if let Some(path) = files.iter().find(|path| path.symlink_metadata().is_ok()) {
         return Err(CommandError::Refused(format!(

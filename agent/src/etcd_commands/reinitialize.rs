@@ -14,6 +14,8 @@ use lifeboat_master::data_volume::member_run::{HOST, MemberRunDirectory, open_ru
 use lifeboat_master::node::{LocalMaster, NodeArguments};
 use lifeboat_protocol::file::PendingRestore;
 use lifeboat_restore::file::perform::read_pending;
+use lifeboat_restore::file::prepared::record_link;
+use lifeboat_restore::file::waiting::FILE_RESTORE_IN_PROGRESS;
 use lifeboat_restore::host_restores::restore_host::discover_restore_host;
 use lifeboat_restore::member::beginning::{MemberRunAuthor, begin_member_run};
 use lifeboat_restore::member::command::{
@@ -221,6 +223,9 @@ async fn give_command(
     waits: bool,
 ) -> Result<EtcdDirectories, CommandError> {
     let place = node.place()?;
+    if record_link(&place).exists() {
+        return Err(CommandError::Refused(FILE_RESTORE_IN_PROGRESS.to_owned()));
+    }
     // It would wait behind the restore, and be obeyed in the moment in which somebody takes that back.
     let next = read_pending(&place)?;
     if next != PendingRestore::Nothing {

@@ -17,10 +17,16 @@ pub async fn run(request: &FileRestoreRequest, cancel: &CancellationToken) -> Re
     let mut record =
         host.record.clone().ok_or_else(|| refused("no restore from a file is in progress on this node"))?;
     let restored = PeerStates::fetch(&host, &record).await.names(PeerState::Restored);
+    let has_stopped_pods = match record.phase {
+        Phase::Stopping | Phase::Waiting => true,
+        // The data is staged again after a failure.
+        Phase::Staging => record.holds_pods,
+        Phase::Cancelling => false,
+    };
     let too_late = match host.data_state(&record)? {
         DataState::Swapping => Some("it is replacing the data on this node".to_owned()),
         DataState::Replaced => Some("it has replaced the data on this node, and has kept the old data".to_owned()),
-        DataState::Prepared if !restored.is_empty() && record.phase != Phase::Cancelling => {
+        DataState::Prepared | DataState::Unprepared if has_stopped_pods && !restored.is_empty() => {
             Some(format!("the restored cluster already runs on {}", restored.join(", ")))
         }
         DataState::Prepared | DataState::Unprepared => None,

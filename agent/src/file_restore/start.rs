@@ -61,7 +61,7 @@ pub async fn run(
         }
         return carry_out(&host, record, LEADER_TIMEOUT, Vec::new(), cancel).await;
     }
-    let plan = make_plan(&host, &request, (file, code), cancel).await?;
+    let mut plan = make_plan(&host, &request, (file.clone(), code), cancel).await?;
     if plan.is_done {
         return Ok(Report::of(&host, &plan.record, Progress::Finished(plan.peers.missing(&plan.record)), Vec::new()));
     }
@@ -70,6 +70,17 @@ pub async fn run(
     }
     show_plan(&request, &plan, out)?;
     confirm(&request, &plan.record, "Stop the control plane on this node and restore the file?", cancel).await?;
+    if request.code.is_none() && !request.confirmation.yes {
+        // The question may have been open for hours. The answer counts only if the plan is still the same.
+        let confirmed = plan.record.approval_code;
+        plan = make_plan(&host, &request, (file, None), cancel).await?;
+        if plan.record.approval_code != confirmed {
+            return Err(refused(
+                "the file, the members or the cluster have changed since the plan was shown. Nothing was changed. Run \
+                 the command again to review the new plan",
+            ));
+        }
+    }
     ignore_hangup()?;
     let Plan { mut record, remarks, .. } = plan;
     stage(&host, &mut record, cancel).await?;
@@ -181,7 +192,7 @@ async fn carry_out(
         let mut message =
             format!("{error}\nThe control plane on this node may be stopped. To continue, repeat this command");
         if can_cancel {
-            message += ". To return to the old data, run `lifeboat restore cancel`";
+            message += ". If no other node has been restored yet, `lifeboat restore cancel` returns to the old data";
         }
         if record.order.members.len() > 1 {
             message += &format!(".\nThe command for the other nodes is: {}", record.join_command);

@@ -21,6 +21,7 @@ use lifeboat_restore::file::error::FileRestoreError;
 use lifeboat_restore::file::perform::{FileRestoreJob, FileRestoreOutcome, perform_locked};
 use lifeboat_restore::file::prepared::{discard_prepared, prepare_data, prepared_file, submit_prepared};
 use lifeboat_restore::host_restores::restore_host::ManifestCopies;
+use lifeboat_restore::host_restores::under_way::refuse_during_repair_or_cluster_restore;
 use tokio_util::sync::CancellationToken;
 
 use super::host::{DataState, Host};
@@ -61,6 +62,8 @@ pub async fn stage(host: &Arc<Host>, record: &mut Record, cancel: &CancellationT
 async fn try_stage(host: &Arc<Host>, record: &Record, cancel: &CancellationToken) -> Result<(), CommandError> {
     let runtime = host.runtime(record)?;
     if !record.holds_pods {
+        // These do not take the node's lock, and were not kept away until the record was written.
+        refuse_during_repair_or_cluster_restore(host.place())?;
         // Copies that an interrupted check left behind may be outdated.
         runtime.pods.forget().map_err(failed)?;
         if let Some(ManifestCopies::Held(copies)) = &host.site.copies {

@@ -93,6 +93,8 @@ async fn join_in_location(
         let shelf = ClusterArchives::open(&place, cancel).await?;
         check_store_can_coordinate(shelf.store.as_ref(), &site.name).await?;
         let given = code.map(|text| parse_code(&text)).transpose()?;
+        // A sealed order without an executor would keep the other nodes waiting until their timeout.
+        lifeboat_process::signals::require_orderly_stop();
         let ask = async || parse_code(&ask(cancel).await?);
         seal_or_ask(&site, (&shelf.store, &shelf.cluster), given, ask).await?
     };

@@ -9,8 +9,12 @@ use super::error::FileRestoreError;
 use super::perform::read_pending;
 use super::prepared::record_link;
 
-pub const FILE_RESTORE_IN_PROGRESS: &str = "a restore from a file is in progress on this node. To continue it, repeat \
-    the `lifeboat restore` command that started it. To cancel it, run `lifeboat restore cancel`";
+pub const FILE_RESTORE_IN_PROGRESS: &str = "a restore from a file is in progress on this node. To follow it, run \
+    `lifeboat restore watch`. If it was interrupted, repeat the command that started it. To cancel it, run `lifeboat \
+    restore cancel`";
+pub const REPAIR_IN_PROGRESS: &str = "this node's etcd member is being repaired: wait until that has finished (check \
+    with `lifeboat status`). If it is waiting for another member that is permanently lost, restore all control-plane \
+    nodes from a file with `lifeboat etcd restore`, which replaces the repair";
 
 /// A restore by file, or a re-initialisation, that is not over on this volume, in words.
 pub fn find_pending_operation(place: &EtcdDirectories) -> Result<Option<String>, FileRestoreError> {
@@ -18,12 +22,7 @@ pub fn find_pending_operation(place: &EtcdDirectories) -> Result<Option<String>,
         return Ok(Some(FILE_RESTORE_IN_PROGRESS.to_owned()));
     }
     if is_rejoining(place) {
-        return Ok(Some(
-            "this node's etcd member is being re-initialised: wait until that has finished (check with `lifeboat etcd \
-             status`). If it is waiting for another member that is permanently lost, restore all control-plane nodes \
-             from a file with `lifeboat etcd restore`, which replaces the re-initialisation"
-                .to_owned(),
-        ));
+        return Ok(Some(REPAIR_IN_PROGRESS.to_owned()));
     }
     Ok(match read_pending(place)? {
         PendingRestore::Nothing => None,

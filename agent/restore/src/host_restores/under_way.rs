@@ -5,7 +5,7 @@ use lifeboat_protocol::ProtocolPhase;
 
 use super::HostRestoreError;
 use super::local_status::{LocalRestoreStatus, find_open, open_restores};
-use crate::file::waiting::find_pending_operation;
+use crate::file::waiting::{REPAIR_IN_PROGRESS, find_pending_operation, is_rejoining};
 
 /// A restore by file, or a re-initialisation, that is not over on this master.
 pub fn refuse_while_something_waits(place: &EtcdDirectories) -> Result<(), HostRestoreError> {
@@ -19,6 +19,14 @@ pub fn refuse_while_something_waits(place: &EtcdDirectories) -> Result<(), HostR
 /// The same, and a restore of all masters: for what has to do with this one alone.
 pub fn refuse_while_busy(place: &EtcdDirectories) -> Result<(), HostRestoreError> {
     refuse_while_something_waits(place)?;
+    refuse_during_repair_or_cluster_restore(place)
+}
+
+/// For a restore from a file that has already written its record, which [`refuse_while_busy`] would refuse.
+pub fn refuse_during_repair_or_cluster_restore(place: &EtcdDirectories) -> Result<(), HostRestoreError> {
+    if is_rejoining(place) {
+        return Err(HostRestoreError::Refused(REPAIR_IN_PROGRESS.to_owned()));
+    }
     match find_open(&place.own_directory())? {
         None => Ok(()),
         Some(id) => Err(HostRestoreError::Refused(format!(
