@@ -200,6 +200,7 @@ mod tests {
             "restore describe latest",
             "restore undo --dry-run",
             "restore cancel 0123456789abcdef0123",
+            "restore cancel 3f9a-0c71",
             "restore cleanup 0123456789abcdef0123 --location-lost --yes",
             "rebuild --at 2h --old-nodes-gone --yes",
         ] {

@@ -4,6 +4,7 @@
 //! The data is replaced by the same code as in `lifeboat etcd restore`. This module does what that command leaves to
 //! the user: it stops the pods, waits until every node has stopped its old etcd, and starts the pods again.
 
+mod activity;
 mod cancel;
 mod host;
 mod join_code;
@@ -28,6 +29,7 @@ use lifeboat_master::node::NodeArguments;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
+pub use self::activity::RestoreActivity;
 use self::record::RecordDirectory;
 use crate::etcd_commands::CommandError;
 
@@ -61,6 +63,8 @@ pub struct FileRestoreRequest {
     pub file: Option<PathBuf>,
     /// The approval code of a plan, or the join code.
     pub code: Option<String>,
+    /// The restore to cancel, if the user named one.
+    pub restore_name: Option<String>,
     pub cluster_members: Vec<MemberAddress>,
     pub lost: Vec<String>,
     pub allow_other_cluster: Option<String>,

@@ -8,7 +8,9 @@ use lifeboat_protocol::file::PendingRestore;
 use super::decide_cluster::decide_cluster;
 use super::diagnosis::Effect::{KeepsData, RepairsMember, RestoresBackup, RestoresOwnData};
 use super::diagnosis::{Diagnosis, DiagnosisName as Name};
-use super::observation::{Database, MemberState, MovedManifests, Observation, Operation, RestoreState, Setup};
+use super::observation::{
+    Database, Disk, FileRestoreFacts, MemberState, MovedManifests, Observation, Operation, RestoreState, Setup,
+};
 
 pub(super) const OVERVIEW: &str = "README.md#what-is-broken";
 pub(super) const ONE_MEMBER: &str = "how-to/one-member.md";
@@ -73,14 +75,12 @@ fn setup(seen: &Observation) -> Option<Diagnosis> {
                 .say("A disk may be failing, or the node may be overloaded.")
                 .run("Run", KeepsData, "dmesg --level=err,warn | tail -n 30")
         }
-        Setup::RestoringFile(log) => {
-            let finding = "A restore from a file is in progress on this node.";
-            Diagnosis::new(Name::RestoreInProgress, "how-to/kubeadm-by-hand.md", finding)
-                .say("It waits until the other control-plane nodes have joined. Do not start etcd or move manifests.")
-                .run("To see its progress, run", KeepsData, format!("tail {}", shell_word(log)))
-                .say("After a reboot or an error, repeat the `lifeboat restore` command that started it on this node.")
-                .say("Until the data has been replaced, `lifeboat restore cancel` keeps the old data.")
-        }
+        Setup::RestoringFile(restore, disk) => match disk.as_ref().and_then(|disk| disk_problem(seen, disk)) {
+            Some(diagnosis) => {
+                diagnosis.say("A restore from a file is unfinished. Do not start etcd or move manifests.")
+            }
+            None => unfinished_file_restore(restore),
+        },
         Setup::Bare(directory) => {
             let finding = format!("This machine has no etcd data, and no static pods in {}.", directory.display());
             Diagnosis::new(Name::BareMachine, "how-to/all-masters-lost.md", finding)
@@ -101,7 +101,11 @@ fn setup(seen: &Observation) -> Option<Diagnosis> {
 }
 
 fn disk(seen: &Observation) -> Option<Diagnosis> {
-    let disk = seen.disk.as_ref()?;
+    let staged = "A restore from a file has staged data on this disk. `lifeboat restore cancel` removes it.";
+    Some(disk_problem(seen, seen.disk.as_ref()?)?.say_if(seen.staging.is_some(), staged))
+}
+
+fn disk_problem(seen: &Observation, disk: &Disk) -> Option<Diagnosis> {
     let (path, quoted) = (disk.path.display(), shell_word(&disk.path));
     if disk.is_read_only {
         let diagnosis = Diagnosis::new(Name::DiskReadOnly, OVERVIEW, format!("The disk of {path} is read-only."))
@@ -121,7 +125,27 @@ fn disk(seen: &Observation) -> Option<Diagnosis> {
     })
 }
 
+fn unfinished_file_restore(restore: &FileRestoreFacts) -> Diagnosis {
+    const PAGE: &str = "how-to/kubeadm-by-hand.md";
+    let log = format!("tail {}", shell_word(&restore.log));
+    let diagnosis = match &restore.resume_command {
+        None => Diagnosis::new(Name::RestoreInProgress, PAGE, "A restore from a file is in progress on this node.")
+            .say("It finishes when all control-plane nodes have joined. Do not start etcd or move manifests.")
+            .run("To see its progress, run", KeepsData, log),
+        Some(command) => {
+            Diagnosis::new(Name::RestoreInterrupted, PAGE, "A restore from a file was interrupted on this node.")
+                .say("It does not continue by itself. Do not start etcd or move manifests.")
+                .run("To see where it stopped, run", KeepsData, log)
+                .run("To continue, run", KeepsData, command.as_str())
+        }
+    };
+    diagnosis.say("Until a node has replaced its data, `lifeboat restore cancel` keeps the old data.")
+}
+
 fn restore(seen: &Observation) -> Option<Diagnosis> {
+    if let Some(staging) = &seen.staging {
+        return Some(unfinished_file_restore(staging));
+    }
     Some(match seen.operation.as_ref()? {
         Operation::Repair { .. } | Operation::FileRestore(PendingRestore::Nothing) => return None,
         Operation::Restore { id, state, progress } => cluster_restore(seen, id, *state, progress),

@@ -19,9 +19,10 @@ use lifeboat_restore::host_restores::restore_host::{ManifestCopies, discover_res
 use lifeboat_restore::peer_url::is_among;
 use rustix::fs::StatVfsMountFlags;
 
-use super::observation::{Disk, MovedManifests, NodeFacts, Observation, Setup};
+use super::observation::{Disk, FileRestoreFacts, MovedManifests, NodeFacts, Observation, Setup};
 use super::operations::{describe_last_restore, find_operation};
 use super::probes::Target;
+use crate::file_restore::RestoreActivity;
 
 const OTHER_PROGRAMS: [&str; 3] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"];
 
@@ -37,12 +38,13 @@ pub struct Host {
 }
 
 pub async fn read_host(given: NodeArguments) -> Result<Host, Setup> {
-    let file_restore = given.state_dir.join("file-restore");
-    if file_restore.join("record.json").exists() {
-        return Err(Setup::RestoringFile(file_restore.join("log")));
-    }
+    let activity = RestoreActivity::read(&given).await.map_err(|error| Setup::NotFound(error.to_string()))?;
     let options = given.options();
     let root = &options.root;
+    if let Some(activity) = activity.as_ref().filter(|activity| !activity.has_only_staged()) {
+        let disk = activity.place.as_ref().and_then(|place| fullest_disk(place, root));
+        return Err(Setup::RestoringFile(Box::new(file_restore_facts(activity)), disk));
+    }
     let facts = read_facts(root, options.manifest_dir.as_deref());
     let kubelet_dir = configured_manifest_dir(root).unwrap_or_else(|| facts.manifest_dir.clone());
     let (node, copies, arguments) = locate(given, &kubelet_dir).await?;
@@ -98,6 +100,7 @@ pub async fn read_host(given: NodeArguments) -> Result<Host, Setup> {
         moved_others: moved(absent.filter_map(|program| find_moved(root, &kubelet_dir, program)).collect(), false),
         guard_hold: GuardDirectory::below(&node.state_dir).held().ok().flatten().map(|hold| hold.words),
         operation: place.as_ref().ok().and_then(find_operation),
+        staging: activity.as_ref().map(file_restore_facts),
         last_restore: place.as_ref().ok().and_then(describe_last_restore),
         ..Observation::default()
     };
@@ -111,6 +114,11 @@ pub async fn read_host(given: NodeArguments) -> Result<Host, Setup> {
         node,
         place,
     })
+}
+
+fn file_restore_facts(activity: &RestoreActivity) -> FileRestoreFacts {
+    let resume_command = (!activity.is_running()).then(|| activity.resume_command().to_owned());
+    FileRestoreFacts { log: activity.log(), resume_command }
 }
 
 /// Finds etcd's manifest, also if a restore holds it or somebody has moved it. Returns the arguments that find it.

@@ -31,6 +31,8 @@ pub struct Observation {
     /// Why the guard keeps etcd stopped.
     pub guard_hold: Option<String>,
     pub operation: Option<Operation>,
+    /// A restore from a file that has not stopped anything yet.
+    pub staging: Option<FileRestoreFacts>,
     pub last_restore: Option<String>,
 }
 
@@ -41,12 +43,20 @@ pub enum Setup {
     NotRoot,
     /// Reading the node's configuration took too long.
     TimedOut,
-    /// `restore create --file` is in progress, and may hold the manifests. The path is its log.
-    RestoringFile(PathBuf),
+    /// `restore create --file` is in progress, and may hold the manifests. With the disk of etcd's data.
+    RestoringFile(Box<FileRestoreFacts>, Option<Disk>),
     /// No static pods and no etcd data. The path is the manifest directory.
     Bare(PathBuf),
     /// Why Lifeboat cannot contact an etcd on this node.
     NotFound(String),
+}
+
+/// A restore that was started with `restore create --file`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FileRestoreFacts {
+    pub log: PathBuf,
+    /// The command that continues it, if no process is working on it.
+    pub resume_command: Option<String>,
 }
 
 /// What is needed to fill in commands for this node.
@@ -151,7 +161,7 @@ impl LocalData {
     }
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Disk {
     pub path: PathBuf,
     pub free_bytes: u64,

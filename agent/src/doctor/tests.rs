@@ -176,7 +176,27 @@ fn each_situation_has_its_diagnosis_and_last_command() {
             Name::HeldByGuard,
             "lifeboat member repair --endpoint",
         ),
-        (with(all(), |seen| seen.setup = Setup::RestoringFile("/log".into())), Name::RestoreInProgress, "tail /log"),
+        (
+            with(all(), |seen| {
+                let restore = FileRestoreFacts { log: "/log".into(), resume_command: None };
+                seen.setup = Setup::RestoringFile(Box::new(restore), None);
+            }),
+            Name::RestoreInProgress,
+            "tail /log",
+        ),
+        (
+            with(all(), |seen| {
+                let resume_command = Some("lifeboat restore join --file /f --code c".to_owned());
+                seen.staging = Some(FileRestoreFacts { log: "/log".into(), resume_command });
+            }),
+            Name::RestoreInterrupted,
+            "lifeboat restore join --file /f",
+        ),
+        (
+            with(all(), |seen| seen.setup = Setup::RestoringFile(Box::default(), Some(Disk::default()))),
+            Name::DiskFull,
+            "df -h",
+        ),
         // No quorum.
         (
             with(vec![leaderless(0, 2, 100), Down], |seen| seen.node.is_kublr = true),

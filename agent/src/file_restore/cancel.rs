@@ -16,6 +16,13 @@ pub async fn run(request: &FileRestoreRequest, cancel: &CancellationToken) -> Re
     let host = interruptible(cancel, Host::lock(&request.node)).await?;
     let mut record =
         host.record.clone().ok_or_else(|| refused("no restore from a file is in progress on this node"))?;
+    if let Some(name) = request.restore_name.as_deref().filter(|name| !record.has_name(name)) {
+        return Err(refused(format!(
+            "restore {name} is not in progress on this node, so nothing was cancelled. Restore {0} is in progress. To \
+             cancel that one, run `lifeboat restore cancel {0}`",
+            record.id()
+        )));
+    }
     let restored = PeerStates::fetch(&host, &record).await.names(PeerState::Restored);
     let has_stopped_pods = match record.phase {
         Phase::Stopping | Phase::Waiting => true,

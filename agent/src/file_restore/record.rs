@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use lifeboat_cli::output::printable_lines;
 use lifeboat_crds::order::EtcdClusterId;
 use lifeboat_master::data_volume::directories::rename_durably;
-use lifeboat_master::data_volume::layout::{EtcdDirectories, MemberAddress, PRIVATE};
+use lifeboat_master::data_volume::layout::{EtcdDirectories, FileRestoreId, MemberAddress, PRIVATE};
 use lifeboat_master::host::crashsafe;
 use lifeboat_master::host::optional_file::read_json;
 use lifeboat_master::host::tools::EtcdMinorVersion;
@@ -35,6 +35,7 @@ pub enum Phase {
     Cancelling,
 }
 
+/// `has_only_staged` also reads `phase` and `holdsPods`, for the guard.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Record {
@@ -62,6 +63,11 @@ impl Record {
     /// The same on every node, and the same as in `restore-result`.
     pub fn id(&self) -> String {
         short_code(&self.order.digest().unwrap_or_default())
+    }
+
+    /// Whether `name` is the ID, or the longer one that `restore list` shows.
+    pub fn has_name(&self, name: &str) -> bool {
+        name == self.id() || name == FileRestoreId::of_digest(&self.order.digest().unwrap_or_default()).as_str()
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::io::Write;
 
-use lifeboat_master::data_volume::layout::FileRestoreId;
 use lifeboat_master::node::NodeArguments;
 use lifeboat_restore::host_restores::HostRestoreError;
 use lifeboat_restore::host_restores::administrator::{CANCEL, RELEASE, write_administrator_request};
@@ -13,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use super::RestoreCommandError;
 use super::restore_selector::RestoreSelector;
 use super::source::file_request;
-use crate::file_restore::{self, FileRestoreAction};
+use crate::file_restore::{self, FileRestoreAction, FileRestoreRequest};
 
 /// Flags of `restore cancel` and `restore release`.
 #[derive(Debug, clap::Args)]
@@ -35,9 +34,12 @@ pub async fn run_cancel(
     out: &mut (dyn Write + Send),
     cancel: &CancellationToken,
 ) -> Result<(), RestoreCommandError> {
-    let may_be_from_file = arguments.which.name().is_none_or(|name| FileRestoreId::parse(name).is_some());
-    if may_be_from_file && file_restore::is_in_progress(&arguments.site) {
-        return Ok(file_restore::run(file_request(FileRestoreAction::Cancel, None, arguments.site), out, cancel).await?);
+    let is_from_location = matches!(arguments.which.id(), Ok(Some(_)));
+    if !is_from_location && file_restore::is_in_progress(&arguments.site) {
+        let restore_name = arguments.which.name().map(str::to_owned);
+        let request =
+            FileRestoreRequest { restore_name, ..file_request(FileRestoreAction::Cancel, None, arguments.site) };
+        return Ok(file_restore::run(request, out, cancel).await?);
     }
     Ok(request_cancellation(&arguments.find_running().await?, out)?)
 }

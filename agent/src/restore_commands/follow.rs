@@ -15,9 +15,9 @@ use lifeboat_restore::host_restores::progress::ExecutorProgress;
 use lifeboat_restore::host_restores::restore_host::{RestoreHost, discover_restore_host};
 use tokio_util::sync::CancellationToken;
 
-use super::list::{FILE_RESTORE_IN_PROGRESS, NodeRestore, choose_restore};
+use super::list::{NodeRestore, choose_restore};
 use super::restore_selector::{RestoreSelector, no_such_restore};
-use crate::file_restore;
+use crate::file_restore::RestoreActivity;
 
 /// An executor that was just asked for may need so long to take its lock.
 const STARTS: Duration = Duration::from_secs(10);
@@ -36,9 +36,10 @@ pub async fn run_watch(
     cancel: &CancellationToken,
 ) -> Result<(), HostRestoreError> {
     let WatchArguments { which, node } = arguments;
-    // The result of an older restore from a location must not be mistaken for the result of this one.
-    if which.name().is_none() && file_restore::is_in_progress(&node) {
-        return Err(HostRestoreError::Refused(FILE_RESTORE_IN_PROGRESS.to_owned()));
+    if let Some(activity) = RestoreActivity::read(&node).await?
+        && which.name().is_none_or(|name| activity.has_name(name))
+    {
+        return activity.watch(out, cancel).await;
     }
     let host = discover_restore_host(node).await?;
     let Some(restore) = choose_restore(&host, which.name())? else { return Err(no_such_restore(which.name())) };

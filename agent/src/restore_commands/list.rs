@@ -13,6 +13,7 @@ use lifeboat_master::host::guard_directory::GuardDirectory;
 use lifeboat_master::node::NodeArguments;
 use lifeboat_protocol::ProtocolPhase;
 use lifeboat_restore::file::outcome::{FileRestorePhase, FileRestoreResult};
+use lifeboat_restore::file::waiting::FILE_RESTORE_IN_PROGRESS;
 use lifeboat_restore::host_restores::HostRestoreError;
 use lifeboat_restore::host_restores::kept_data::find_kept_data;
 use lifeboat_restore::host_restores::local_status::{LocalRestoreStatus, local_restores};
@@ -23,9 +24,6 @@ use serde::Serialize;
 use super::restore_selector::{RestoreSelector, no_such_restore};
 use super::status::{RestoreStatusArguments, executor_warning};
 use crate::file_restore;
-
-pub const FILE_RESTORE_IN_PROGRESS: &str = "a restore from a file is in progress on this node. To follow it, repeat \
-                                            the command that started it. To cancel it, run `lifeboat restore cancel`";
 
 #[derive(Debug, clap::Args)]
 pub struct DescribeArguments {
@@ -101,7 +99,10 @@ fn print_notices(node: &NodeArguments) -> Result<(), HostRestoreError> {
 
 /// The restore with this name, or else the latest.
 pub fn choose_restore(host: &RestoreHost, name: Option<&str>) -> Result<Option<NodeRestore>, HostRestoreError> {
-    let is_meant = |restore: &NodeRestore| name.is_none() || restore.row().restore_id.as_deref() == name;
+    let is_meant = |restore: &NodeRestore| {
+        let has_short_id = matches!(restore, NodeRestore::FromFile(result) if result.code.as_deref() == name);
+        name.is_none() || has_short_id || restore.row().restore_id.as_deref() == name
+    };
     Ok(node_restores(host)?.into_iter().find(is_meant))
 }
 

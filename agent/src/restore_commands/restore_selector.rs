@@ -36,10 +36,16 @@ impl RestoreSelector {
 fn parse_restore(text: &str) -> Result<String, String> {
     // The EtcdRestore of a restore that was started on a node has this prefix.
     let name = text.strip_prefix("api-less-").unwrap_or(text);
-    if name == LATEST || is_restore_name(name) {
+    if name == LATEST || is_restore_name(name) || is_short_id(name) {
         return Ok(name.to_owned());
     }
     Err("this is not the ID of a restore. `lifeboat restore list` shows the IDs".to_owned())
+}
+
+/// The ID that a restore from a file prints, such as 3f9a-0c71.
+fn is_short_id(text: &str) -> bool {
+    let is_half = |half: &str| half.len() == 4 && half.bytes().all(|byte| byte.is_ascii_hexdigit());
+    text.split_once('-').is_some_and(|(front, back)| is_half(front) && is_half(back))
 }
 
 /// Whether `text` names a restore from a location, a restore from a file, or a member repair.

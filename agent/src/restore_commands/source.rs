@@ -50,6 +50,7 @@ pub fn file_request(action: FileRestoreAction, file: Option<PathBuf>, node: Node
         action,
         file,
         code: None,
+        restore_name: None,
         cluster_members: Vec::new(),
         lost: Vec::new(),
         allow_other_cluster: None,

@@ -24,7 +24,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::cluster::keys::HostRestoreKeys;
 use crate::cluster::locations::cached_locations;
 use crate::cluster::sealing::fetch_serving_status;
-use crate::file::waiting::is_rejoining;
+use crate::file::waiting::{is_rejoining, is_staging_abandoned};
 use crate::host_restores::HostRestoreError;
 use crate::host_restores::launch::is_running;
 use crate::host_restores::local_status::newest_first;
@@ -94,7 +94,7 @@ pub fn find_active_operation(site: &RestoreHost) -> Result<Option<String>, HostR
     if is_rejoining(&site.place) {
         return Ok(Some("a re-initialisation of this member".to_owned()));
     }
-    if refuse_while_something_waits(&site.place).is_err() {
+    if refuse_while_something_waits(&site.place).is_err() && !is_staging_abandoned(&site.place) {
         return Ok(Some("a restore from a file".to_owned()));
     }
     for (id, directory) in find_restores(&site.lifeboat())? {
