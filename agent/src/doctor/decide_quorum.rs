@@ -70,6 +70,11 @@ pub(super) fn decide_without_quorum(seen: &Observation) -> Diagnosis {
             "Compare `lifeboat status` here and on {unknown}: continue only on the node with the highest revision."
         ),
     );
+    if seen.local.cluster().is_none() {
+        diagnosis = diagnosis.say(
+            "After a crash, the copy may lack the last writes. If you can, start etcd once first to replay its WAL.",
+        );
+    }
     let (lead, command) = if seen.node.is_kublr {
         diagnosis.page = "how-to/kublr-by-hand.md#restore-from-a-file";
         ("Then stop Kublr's services as the manual describes, and run", "etcd restore --perform")
