@@ -42,7 +42,7 @@ pub enum BackupCommand {
     /// Press Ctrl-C to close the backup. Run the command as root on a control-plane node, or on another machine that
     /// has the etcd and kube-apiserver binaries.
     Open(Box<OpenArguments>),
-    /// Show which backups a retention policy keeps, and delete the others after a confirmation.
+    /// Show which backups a retention policy keeps. With --apply, delete the others.
     Retention(Box<RetentionArguments>),
 }
 

@@ -102,13 +102,13 @@ async fn rebuild(
                 if answer == Some(Consent::Given) && must_be_silent {
                     refuse_living_masters(&journal.plan.must_be_silent).await?;
                 }
-                answer.unwrap_or(Consent::Declined)
+                answer.ok_or_else(|| RebuildError::refused("interrupted; nothing was changed"))?
             }
         };
         match consent {
             Consent::Given => {}
-            Consent::Declined => return Err(RebuildError::refused(consent.explanation())),
-            Consent::DryRun | Consent::NoTerminal => {
+            // Release 0.2 only showed the plan here, and exited with 0.
+            Consent::Declined | Consent::DryRun | Consent::NoTerminal => {
                 show(&screen::approval_text(&journal.plan, &typed));
                 return Ok(None);
             }

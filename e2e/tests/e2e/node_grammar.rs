@@ -70,8 +70,9 @@ async fn backups_are_managed_by_name_in_the_saved_location() -> Result<()> {
     let retention = "backup retention --by-hand --keep-last 1 --minimum-healthy 1";
     run(retention).await?.done()?;
     run(&format!("{retention} --apply")).await?.refused(&["--yes"])?;
+    run(&format!("{retention} --yes")).await?.ended(2, &["--apply"])?;
     ensure!(backup_names(&masters).await? == json!(["second", "first"]));
-    run(&format!("{retention} --yes")).await?.done()?;
+    run(&format!("{retention} --apply --yes")).await?.done()?;
     ensure!(backup_names(&masters).await? == json!(["second"]));
 
     // This node owns the backups of two clusters now, so it cannot tell which one is its own.

@@ -1,5 +1,5 @@
 //! `lifeboat backup retention`: what a policy would keep and let go in a location, by the operator's own decider.
-//! Deletes only after a confirmation.
+//! Deletes only with `--apply`.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,6 +36,7 @@ use crate::manifest::FoundManifest;
 
 /// A retention policy, and the location to evaluate it in.
 #[derive(Debug, clap::Args)]
+#[command(mut_arg("yes", |yes| yes.requires("apply").help("With --apply, delete without asking for confirmation")))]
 pub struct RetentionArguments {
     /// The location.
     #[command(flatten)]
@@ -54,8 +55,8 @@ pub struct RetentionArguments {
     /// Time zone in which days, weeks, months and years begin.
     #[arg(long, value_name = "ZONE", default_value = "Etc/UTC")]
     time_zone: String,
-    /// In releases 0.1 and 0.2, this requested the deletion, and --yes only skipped the question.
-    #[arg(long, hide = true)]
+    /// Delete the backups that the policy does not keep, after a confirmation. Without this flag, nothing is deleted.
+    #[arg(long)]
     apply: bool,
     #[command(flatten)]
     confirmation: Confirmation,
@@ -155,7 +156,7 @@ pub async fn run_retention(
 ) -> Result<(), ArchiveError> {
     let RetentionArguments { mut place, policy, schedule, by_hand, time_zone, apply, confirmation, right, output } =
         arguments;
-    let (output, is_requested) = (output.output, (apply || confirmation.yes) && !confirmation.dry_run);
+    let (output, is_requested) = (output.output, apply && !confirmation.dry_run);
     place.use_state_dir(&right.state.state_dir);
     let zone = TimeZone::get(&time_zone).map_err(|_| {
         ArchiveError::Refused(format!("{time_zone:?} is not a time zone: use an IANA name, such as Europe/Berlin"))
@@ -174,15 +175,11 @@ pub async fn run_retention(
     let written = write_rows(out, output, &rows);
     let mut going: Vec<JudgedArchive> = rows.into_iter().filter(|row| row.decision == ExpiryDecision::Expire).collect();
     if !is_requested {
-        let is_text = output == OutputFormat::Text;
-        let can_ask = is_text && confirmation.decided().is_none();
-        // Anybody may preview a policy, but only an owner is asked whether to apply it.
-        if going.is_empty() || !can_ask || right.check(&shelf).await.is_err() {
-            if is_text && !going.is_empty() {
-                notice("Nothing was deleted. To apply this policy, add --yes.");
-            }
-            return until_closed(written);
+        if output == OutputFormat::Text && !going.is_empty() {
+            let next = if confirmation.dry_run { "use --apply without --dry-run" } else { "add --apply" };
+            notice(&format!("Nothing was deleted. To apply this policy, {next}."));
         }
+        return until_closed(written);
     }
     written?;
     if !going.is_empty() {
