@@ -142,9 +142,10 @@ impl RebuildArguments {
         let planned = plan.backup.as_ref();
         let is_other_backup = match self.wanted_backup()? {
             WantedBackup::Named(name) => planned.is_none_or(|backup| backup.id.as_str() != name && backup.name != name),
-            WantedBackup::Newest { at, .. } => {
-                at.zip(planned).is_some_and(|(at, backup)| backup.time.as_second() > at.as_second())
-            }
+            WantedBackup::Newest { at, schedule } => planned.is_some_and(|backup| {
+                at.is_some_and(|at| backup.time.as_second() > at.as_second())
+                    || (schedule.is_some() && backup.schedule != schedule)
+            }),
         };
         let differences = [
             ("--join", self.join.is_some() == is_first),

@@ -72,6 +72,8 @@ pub struct SourceBackup {
     pub id: BackupId,
     /// Of its EtcdBackup.
     pub name: String,
+    #[serde(default)]
+    pub schedule: Option<String>,
     pub time: Timestamp,
 }
 

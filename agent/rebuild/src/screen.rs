@@ -29,7 +29,7 @@ pub fn plan_text(RebuildJournal { plan, done }: &RebuildJournal, now: Timestamp)
     let mut row = |name: &str, text: &str| screen.item(&format!("{name:<13}"), text);
     let uid = plan.first().and_then(|first| first.cluster.as_ref()).map(|uid| format!(" ({uid})")).unwrap_or_default();
     row("Cluster", &format!("{}{uid}, Kubernetes {}", plan.kubeadm.cluster_name(), plan.kubeadm.version()));
-    if let Some(SourceBackup { id, name: _, time }) = &plan.backup {
+    if let Some(SourceBackup { id, time, .. }) = &plan.backup {
         row("Backup", &format!("{id}, taken {} ago, at {time:.0}", age(*time, now)));
     }
     let machine = format!("{} at {}", plan.machine.name, plan.machine.address);
@@ -218,7 +218,8 @@ mod tests {
     #[test]
     fn the_command_that_starts_the_rebuild_names_the_planned_backup() {
         let id = "20261124-020304-00000001";
-        let backup = SourceBackup { id: id.parse().unwrap(), name: "b".to_owned(), time: Timestamp::UNIX_EPOCH };
+        let backup =
+            SourceBackup { id: id.parse().unwrap(), name: "b".to_owned(), schedule: None, time: Timestamp::UNIX_EPOCH };
         for selector in ["latest", "--backup b", "--from-backup=b", "--at 2h --schedule daily"] {
             let typed = words(&format!("./lifeboat rebuild {selector} --dry-run --old-masters-gone"));
             assert_eq!(command_line(Some(&backup), &typed, &[]), format!("./lifeboat rebuild {id} --old-nodes-gone"));

@@ -81,7 +81,12 @@ impl SourceArchive {
 
     pub fn describe(&self) -> SourceBackup {
         let Manifest { backup_id, object, start_time, .. } = &self.manifest;
-        SourceBackup { id: backup_id.clone(), name: object.name.clone(), time: *start_time }
+        SourceBackup {
+            id: backup_id.clone(),
+            name: object.name.clone(),
+            schedule: object.schedule.clone(),
+            time: *start_time,
+        }
     }
 
     /// None in an archive that was made without them.

@@ -10,6 +10,7 @@ use std::io::Write;
 
 use lifeboat_archives::archives::ClusterArchives;
 use lifeboat_archives::manifest::FoundManifest;
+use lifeboat_cli::output::OutputFormat;
 use lifeboat_cli::progress::TerminalProgress;
 use lifeboat_cli::selector::WantedBackup;
 use lifeboat_crds::finding::FindingKind;
@@ -97,6 +98,7 @@ pub async fn run(
     let Some(approval) = approval.filter(|approval| !approval.confirmation.dry_run) else {
         return shown.show_with_next_step(output, out);
     };
+    let prints_document = approval.code.is_none() && output != OutputFormat::Text;
     let code = match approval.code {
         Some(code) => code,
         None => {
@@ -126,6 +128,9 @@ pub async fn run(
     };
     let again = |attempt| approved_request(&site.name, attempt, &request, &plan);
     let started = publish_order(&shelf.store, &keys, &input, restore, again).await?;
+    // Text after the plan's document would make standard output unparsable.
+    let mut stderr = std::io::stderr();
+    let out: &mut (dyn Write + Send) = if prints_document { &mut stderr } else { &mut *out };
     let id = begin((&arguments, identity), &site, &keys, started, &shelf, out).await?;
     if approval.detach {
         return Ok(());
@@ -231,7 +236,7 @@ async fn begin(
          restore has finished, it is as powerful as a root password. Nothing is stopped until every node has the \
          restored data on its disk.{}",
         jiff::SignedDuration::from_secs(arguments.stage_seconds.into()),
-        arguments.place.command_line(),
+        arguments.place.command_line_for_other_nodes(),
         *shown,
         what_agents_do(arguments, keys)
     )?;

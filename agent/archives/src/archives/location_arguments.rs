@@ -42,7 +42,17 @@ pub struct LocationSelector {
 
 impl LocationSelector {
     pub fn find(&self, state_dir: &Path) -> Result<FoundLocation, ArchiveError> {
-        find_location(self.location.as_deref().or(self.location_name.as_deref().map(Path::new)), state_dir)
+        let given = self.location.as_deref().or(self.location_name.as_deref().map(Path::new));
+        let found = find_location(given, state_dir)?;
+        if let (Some(saved), Some(name)) = (&found.saved_name, &self.location_name)
+            && saved != name
+        {
+            return Err(ArchiveError::Usage(format!(
+                "--location (or {LOCATION}) selects the saved location {saved}, but --location-name (or \
+                 {LOCATION_NAME}) selects {name}. Specify only one of them"
+            )));
+        }
+        Ok(found)
     }
 
     pub fn read(&self, state_dir: &Path) -> Result<LocationFile, ArchiveError> {
@@ -109,8 +119,17 @@ impl ArchiveLocationArguments {
 
     /// The flags that select this location, for a command that is printed to be copied.
     pub fn command_line(&self) -> String {
+        self.flags(|name, _| shell_word(name))
+    }
+
+    /// The same, with a saved location as its file: another node may have release 0.2, which takes only files.
+    pub fn command_line_for_other_nodes(&self) -> String {
+        self.flags(|_, file| shell_path(file))
+    }
+
+    fn flags(&self, saved_word: fn(&str, &Path) -> String) -> String {
         let (location, name) = match self.selector.find(&self.state_dir) {
-            Ok(FoundLocation { saved_name: Some(name), .. }) => (shell_word(name), None),
+            Ok(FoundLocation { saved_name: Some(name), file }) => (saved_word(&name, &file), None),
             Ok(FoundLocation { file, .. }) => (shell_path(&file), self.selector.location_name.as_ref()),
             Err(_) => ("FILE".to_owned(), None),
         };
@@ -139,5 +158,24 @@ impl ArchiveLocationArguments {
 
     pub const fn keys(&self) -> &StoreKeyArguments {
         &self.keys
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::archives::saved_locations::{FILE, LOCATIONS};
+
+    #[test]
+    fn two_different_names_of_a_location_are_refused() {
+        let state = tempfile::tempdir().unwrap();
+        let directory = state.path().join(LOCATIONS).join("offsite");
+        std::fs::create_dir_all(&directory).unwrap();
+        std::fs::write(directory.join(FILE), "").unwrap();
+        let find = |name: &str| {
+            LocationSelector { location: Some("offsite".into()), location_name: Some(name.into()) }.find(state.path())
+        };
+        assert_eq!(find("offsite").unwrap().saved_name.as_deref(), Some("offsite"));
+        assert_eq!(find("other").unwrap_err().exit_code(), 2);
     }
 }
