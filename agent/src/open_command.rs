@@ -84,8 +84,8 @@ struct PlacedSnapshot {
     /// What the backup is called.
     name: String,
     proven: ProvenSnapshot,
-    /// The control-plane files of the archive, still encrypted.
-    files: Option<String>,
+    /// The encryption configuration among the control-plane files of the archive.
+    archived_encryption: Option<EncryptionConfig>,
 }
 
 /// Opens a backup, and serves it until it is closed.
@@ -134,12 +134,13 @@ async fn open(arguments: &OpenArguments, cancel: &CancellationToken) -> Result<(
     let directory = OpenedDirectory::make(&arguments.state_dir.join(DIRECTORY)).map_err(|error| {
         CommandError::Refused(format!("cannot create a directory in {}: {error}", arguments.state_dir.display()))
     })?;
-    let PlacedSnapshot { name, proven, files } = place_snapshot(arguments, directory.path(), cancel).await?;
+    let PlacedSnapshot { name, proven, archived_encryption } =
+        place_snapshot(arguments, directory.path(), cancel).await?;
     let (etcd, restore_tool) = find_etcd(arguments, minor_of(&proven.database))?;
     let (etcd_prefix, samples) = survey_snapshot(directory.path().join(SNAPSHOT), &master).await?;
     let mut candidates = vec![current];
     if given.is_none() {
-        candidates.extend(files.and_then(|files| EncryptionConfig::unseal(&files, arguments.unlock.path())).map(Some));
+        candidates.extend(archived_encryption.map(Some));
         // A backup from before encryption was turned on needs no configuration.
         candidates.push(None);
     }
@@ -281,8 +282,13 @@ async fn place_snapshot(
     };
     let fetched = fetch_archive(&arguments.which, &arguments.unlock, target, cancel).await.map_err(explain_fetch)?;
     let files = fetched.fetch_control_plane_files().await?;
-    let FetchedArchive { found, facts, file, .. } = fetched;
-    Ok(PlacedSnapshot { name: found.manifest.backup_id.to_string(), proven: proven_snapshot(&file, facts)?, files })
+    let FetchedArchive { found, facts, file, identities, .. } = fetched;
+    let archived_encryption = files.zip(identities).and_then(|(files, keys)| EncryptionConfig::unseal(&files, &keys));
+    Ok(PlacedSnapshot {
+        name: found.manifest.backup_id.to_string(),
+        proven: proven_snapshot(&file, facts)?,
+        archived_encryption,
+    })
 }
 
 /// Adds what to do, for somebody who may sit at a laptop.
@@ -314,7 +320,7 @@ async fn copy_file(file: &Path, snapshot: PathBuf, cancel: &CancellationToken) -
         Ok(proven)
     });
     let proven = copying.await.map_err(|error| CommandError::Failed(error.to_string()))??;
-    Ok(PlacedSnapshot { name, proven, files: None })
+    Ok(PlacedSnapshot { name, proven, archived_encryption: None })
 }
 
 fn unwritten(error: PartialFileError) -> CommandError {

@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use lifeboat_archives::archive::encryption::AgeIdentities;
 use lifeboat_archives::archive::sealed_files::unseal_files;
-use lifeboat_archives::archives::read_identities;
 use lifeboat_cli::input::{MAX_INPUT_BYTES, read_input};
 use lifeboat_master::data_volume::at_rest::AtRestKeys;
 use lifeboat_master::data_volume::at_rest_samples::{EncryptionSamples, StoredGroup};
@@ -33,8 +33,8 @@ impl EncryptionConfig {
     }
 
     /// The one among the control-plane files of an archive, if it has one.
-    pub fn unseal(files: &str, identity: Option<&Path>) -> Option<Self> {
-        let mut files = unseal_files(files, &*read_identities(identity).ok()??).ok()?;
+    pub fn unseal(files: &str, identities: &AgeIdentities) -> Option<Self> {
+        let mut files = unseal_files(files, identities).ok()?;
         let text = |content: &[u8]| String::from_utf8_lossy(content).into_owned();
         let manifests =
             files.iter().filter(|(path, _)| path.parent().is_some_and(|parent| parent.ends_with("manifests")));

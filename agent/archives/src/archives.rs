@@ -23,6 +23,7 @@ mod trust;
 pub mod typed_flags;
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use jiff::Timestamp;
 use lifeboat_cli::selector::{BackupSelector, WantedBackup};
@@ -50,6 +51,7 @@ pub use self::read_commands::{
 };
 pub use self::retention::{JudgedArchive, RetentionArguments, run_retention};
 pub use self::trust::describe_signature;
+use crate::archive::encryption::AgeIdentities;
 use crate::archive::read::ArchiveReadError;
 use crate::archive_tasks::ArchiveTaskError;
 use crate::location::LocationError;
@@ -224,6 +226,8 @@ pub struct FetchedArchive {
     pub found: FoundManifest,
     pub facts: CheckedSnapshot,
     pub file: PathBuf,
+    /// The contents of `--identity`, which may be a pipe that can be read only once.
+    pub identities: Option<Arc<AgeIdentities>>,
     archives: ClusterArchives,
 }
 
@@ -252,10 +256,10 @@ pub async fn fetch_archive(
     let manifest = &found.manifest;
     let target = target(manifest)?;
     let file = target.path().to_owned();
-    let wanted = FetchOptions { target: Some(target), identities };
+    let wanted = FetchOptions { target: Some(target), identities: identities.clone() };
     let facts = prove_archive(shelf.store.as_ref(), &shelf.data_key(manifest)?, manifest, wanted, cancel).await?;
     shelf.warn_of_unread_keys(&found);
-    Ok(FetchedArchive { found, facts, file, archives: shelf })
+    Ok(FetchedArchive { found, facts, file, identities, archives: shelf })
 }
 
 /// Whoever closes the pipe (`| head`) has seen enough. Only where nothing is left to be done.
