@@ -34,8 +34,10 @@ pub enum BackupCommand {
     #[command(aliases = aliases::DELETE)]
     Delete(Box<DeleteArguments>),
     /// Protect a backup from deletion until you unpin it.
+    #[command(aliases = aliases::PIN)]
     Pin(Box<PinArguments>),
     /// Remove the pin from a backup, so that retention can delete it.
+    #[command(aliases = aliases::UNPIN)]
     Unpin(Box<UnpinArguments>),
     /// Open a backup for reading, with a temporary API server that is isolated from the cluster.
     ///

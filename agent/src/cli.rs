@@ -2,6 +2,7 @@
 
 mod headings;
 pub mod plugin_commands;
+pub mod snapshot_argument;
 
 use std::path::PathBuf;
 
@@ -47,6 +48,7 @@ pub enum LifeboatCommand {
     /// Find out what is wrong with this node, and show the command that fixes it. Changes nothing.
     Doctor(Box<DoctorArguments>),
     /// Show the health of this node and of its etcd cluster.
+    #[command(alias = "health")]
     Status(Box<DoctorArguments>),
     /// Create, list, verify, download and delete backups.
     #[command(subcommand, aliases = aliases::BACKUP)]
@@ -171,6 +173,10 @@ mod tests {
     fn what_users_of_kubectl_and_velero_type_is_accepted() {
         for line in [
             "status",
+            "health",
+            "backup protect latest -r audit",
+            "backup unprotect latest",
+            "restore create --from-file etcd.db",
             "doctor -o json",
             "version -o json",
             "get backups --schedule daily",

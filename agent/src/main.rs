@@ -40,6 +40,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::backup_commands::run_backup_command;
 use crate::cli::plugin_commands::redirect_to_plugin;
+use crate::cli::snapshot_argument::insert_file_flag;
 use crate::cli::{EtcdPodCommand, LifeboatCli, LifeboatCommand};
 use crate::daemon::config::{AgentArguments, AgentConfig};
 use crate::doctor::{run_doctor, run_status};
@@ -69,7 +70,7 @@ fn main() -> ExitCode {
         let _ = writeln!(std::io::stderr(), "lifeboat: {}", printable_lines(&message));
         return ExitCode::from(2);
     }
-    let typed = noun_first(&root, typed);
+    let typed = insert_file_flag(&root, noun_first(&root, typed));
     // The agent runs for months, and must not keep the definitions of all commands in memory.
     drop(root);
     match LifeboatCli::parse_from(typed).command {

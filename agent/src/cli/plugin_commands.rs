@@ -10,6 +10,16 @@ pub fn redirect_to_plugin(root: &clap::Command, typed: &[OsString]) -> Option<St
     let words: Vec<&str> = positions(root, typed).into_iter().filter_map(|index| typed[index].to_str()).collect();
     let is_schedule = |word: &str| word == "schedule" || aliases::SCHEDULE.contains(&word);
     let is_backup = |word: &str| word == "backup" || aliases::BACKUP.contains(&word);
+    let is_restore = words.iter().any(|word| *word == "restore" || aliases::RESTORE.contains(word));
+    if let Some(namespaces) = flag_value(typed, "--include-namespaces").filter(|_| is_restore) {
+        let backup = shell_word(flag_value(typed, "--from-backup").unwrap_or("BACKUP"));
+        let flags: Vec<String> = namespaces.split(',').map(|name| format!("-n {}", shell_word(name))).collect();
+        return Some(format!(
+            "a restore always replaces the whole cluster, so it has no --include-namespaces. To recover only these \
+             namespaces, run on a machine with a kubeconfig:\n\n  kubectl lifeboat recover {backup} {}",
+            flags.join(" ")
+        ));
+    }
     let needs_plugin = match words[..] {
         ["recover" | "diff", ..] => true,
         [noun, ..] if is_schedule(noun) => true,
@@ -27,6 +37,13 @@ pub fn redirect_to_plugin(root: &clap::Command, typed: &[OsString]) -> Option<St
     })
 }
 
+fn flag_value<'t>(typed: &'t [OsString], flag: &str) -> Option<&'t str> {
+    typed.iter().enumerate().find_map(|(index, word)| match word.to_str()?.strip_prefix(flag)? {
+        "" => typed.get(index + 1)?.to_str(),
+        rest => rest.strip_prefix('='),
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use clap::CommandFactory;
@@ -37,6 +54,16 @@ mod tests {
     fn redirect(line: &str) -> Option<String> {
         let typed: Vec<OsString> = format!("lifeboat {line}").split_whitespace().map(OsString::from).collect();
         redirect_to_plugin(&LifeboatCli::command(), &typed)
+    }
+
+    #[test]
+    fn a_restore_of_some_namespaces_is_redirected_to_recover() {
+        for (line, command) in [
+            ("restore create --from-backup b --include-namespaces shop", "recover b -n shop"),
+            ("create restore --include-namespaces=shop,web", "recover BACKUP -n shop -n web"),
+        ] {
+            assert!(redirect(line).unwrap().ends_with(&format!("kubectl lifeboat {command}")), "{line}");
+        }
     }
 
     #[test]

@@ -41,7 +41,7 @@ use crate::file_restore::is_in_progress;
     .args(["file", "perform", "abort", "status", "after_start"]))]
 pub struct EtcdRestoreArguments {
     /// The snapshot file to restore. Use the same file on every control-plane node.
-    #[arg(long)]
+    #[arg(long, alias = "from-file")]
     file: Option<PathBuf>,
     /// The restore request, FILE.order, that the first node (sorted by name) wrote next to the snapshot. Required on
     /// every other control-plane node.

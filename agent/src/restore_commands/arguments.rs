@@ -34,7 +34,8 @@ pub struct PlanArguments {
     #[command(flatten)]
     pub backup: BackupSelector,
     /// Restore from this etcd snapshot file instead of a backup in a location.
-    #[arg(long, value_name = "SNAPSHOT", conflicts_with_all = BackupSelector::ARGUMENTS, conflicts_with_all = LOCATION_ONLY)]
+    #[arg(long, alias = "from-file", value_name = "SNAPSHOT", conflicts_with_all = BackupSelector::ARGUMENTS,
+        conflicts_with_all = LOCATION_ONLY)]
     pub file: Option<PathBuf>,
     #[command(flatten)]
     pub options: RestoreOptions,

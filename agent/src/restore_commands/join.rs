@@ -33,7 +33,7 @@ pub struct RestoreJoinArguments {
     #[arg(long, env = "LIFEBOAT_JOIN_CODE", hide_env_values = true)]
     code: Option<String>,
     /// This node's copy of the snapshot file, if the restore was started with --file.
-    #[arg(long, value_name = "SNAPSHOT", conflicts_with_all = ["without_data", "detach"])]
+    #[arg(long, alias = "from-file", value_name = "SNAPSHOT", conflicts_with_all = ["without_data", "detach"])]
     file: Option<PathBuf>,
     #[command(flatten)]
     place: ArchiveLocationArguments,

@@ -34,7 +34,7 @@ pub struct PinArguments {
     #[command(flatten)]
     which: ArchiveSelector,
     /// Reason for keeping the backup. It is stored with the pin.
-    #[arg(long, value_name = "TEXT", default_value = "pinned manually")]
+    #[arg(short, long, value_name = "TEXT", default_value = "pinned manually")]
     reason: String,
     /// The ownership check.
     #[command(flatten)]

@@ -19,7 +19,7 @@ use super::{
 
 #[derive(Debug, clap::Args)]
 pub struct ListArguments {
-    /// List only the backup with this name or ID, or `latest`.
+    /// List only the backup with this name or ID, `latest`, or the backups of the schedule with this name.
     #[arg(value_name = "NAME")]
     backup: Option<String>,
     /// List only the backups of this schedule.
@@ -96,7 +96,10 @@ pub async fn run_list(
         }
         Some(name) => {
             let mut named = archives.archives().await?;
-            named.retain(|found| found.manifest.manifest.object.name == name);
+            named.retain(|found| {
+                let object = &found.manifest.manifest.object;
+                object.name == name || object.schedule.as_deref() == Some(name)
+            });
             if named.is_empty() {
                 return Err(ArchiveError::NoSuchArchive { place: archives.store.describe(), wanted: name.to_owned() });
             }
