@@ -270,7 +270,7 @@ pub enum SealRefusal {
     HasMarks,
     #[error("another restore is still in progress on this node")]
     Busy,
-    #[error("this node's etcd member is being re-initialised")]
+    #[error("this node's etcd member is being repaired")]
     Rejoins,
     #[error("this node's etcd data does not belong to the cluster that is being restored")]
     OtherCluster,

@@ -355,7 +355,7 @@ impl AgentParts {
             restores: detector,
             guard,
             restore_disabled: restore_disabled
-                .map(|words| format!("{words}, or run `lifeboat restore` on the control-plane nodes")),
+                .map(|words| format!("{words}, or run `lifeboat restore create` on a control-plane node")),
             opening_port,
             out_of_reach,
             metrics,

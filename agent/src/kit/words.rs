@@ -110,7 +110,7 @@ fn kublr_text(members: &[KitMember], flags: &str) -> String {
         .iter()
         .filter(|member| !member.peer_urls.is_empty())
         .map(|member| shell_word(format!("{}={}", member.name, member.peer_urls.join(","))))
-        .map(|member| format!(" \\\n         --member {member}"))
+        .map(|member| format!(" \\\n         --cluster-member {member}"))
         .collect();
     format!(
         "Prepare in advance:\n\
@@ -129,7 +129,9 @@ fn kublr_text(members: &[KitMember], flags: &str) -> String {
          2. On all control-plane nodes, run `service kublr stop; service kublr-kubelet stop; systemctl stop \
          docker.socket; service docker stop`.\n\
          3. On all control-plane nodes, wait until `pgrep -x etcd` prints nothing.\n\
-         4. On all control-plane nodes, empty etcd's data volume (/mnt/master-pd/etcd).\n\
+         4. On all control-plane nodes, empty etcd's data volume (/mnt/master-pd/etcd). WARNING: This permanently \
+         deletes the node's etcd data. If a volume is from an old node, it may have newer data than the backup: copy \
+         it to another disk first.\n\
          5. Copy /root/etcd.db to {minting}, and run this command there:\n\n  \
          lifeboat etcd restore --file /root/etcd.db --perform{more}\n\n\
          6. Copy /root/etcd.db and /root/etcd.db.order to the other control-plane nodes.\n\

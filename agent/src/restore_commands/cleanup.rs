@@ -99,7 +99,7 @@ pub async fn run(
         writeln!(
             out,
             "this node no longer tries to report the result of the restore. If the location becomes available again, \
-             no new restore can start in it until you run `lifeboat restore join --location FILE` on this node"
+             no new restore can start in it until you run `lifeboat restore join` on this node"
         )?;
     }
     Ok(())

@@ -95,7 +95,7 @@ pub async fn follow_restore(
         if away > STARTS {
             return Err(HostRestoreError::Failed(format!(
                 "the restore's executor on this node has stopped. For its log, see {}. To continue the restore, run \
-                 `lifeboat restore join --location FILE`",
+                 `lifeboat restore join`",
                 log_of(&directory)
             )));
         }

@@ -339,6 +339,6 @@ fn refuse_beside_another(site: &RestoreHost) -> Result<(), HostRestoreError> {
     let Some(id) = find_open(&site.lifeboat())? else { return Ok(()) };
     Err(HostRestoreError::Refused(format!(
         "restore {id} is in progress on this node: see `lifeboat restore describe {id}`. If its executor is not \
-         running, restart it with `lifeboat restore join --location FILE`"
+         running, restart it with `lifeboat restore join`"
     )))
 }

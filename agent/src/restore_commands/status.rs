@@ -67,7 +67,7 @@ pub async fn run(arguments: RestoreStatusArguments, out: &mut (dyn Write + Send)
     }
     let kept = find_kept_data(&site.place).unwrap_or_default();
     for (name, path) in &kept {
-        let _ = writeln!(words, "kept: {} (`lifeboat restore cleanup --restore {name}` removes it)", path.display());
+        let _ = writeln!(words, "kept: {} (`lifeboat restore cleanup {name}` removes it after asking)", path.display());
     }
     if all.is_empty() && kept.is_empty() && from_file.is_none() {
         words.push_str("this node has not taken part in any restore\n");
@@ -79,12 +79,12 @@ pub async fn run(arguments: RestoreStatusArguments, out: &mut (dyn Write + Send)
 pub fn executor_warning(restore: &LocalRestoreStatus) -> Option<&'static str> {
     match (restore.outcome.is_none(), restore.owes, restore.is_running) {
         (true, _, false) => Some(
-            "THE EXECUTOR IS NOT RUNNING: start it with `lifeboat restore join --location FILE`; add --identity \
+            "THE EXECUTOR IS NOT RUNNING: start it with `lifeboat restore join`; add --identity \
              KEYFILE if the backup is encrypted",
         ),
         (false, true, false) => Some(
             "THE EXECUTOR IS NOT RUNNING, so it cannot report this node's result to the other nodes: start it again \
-             with `lifeboat restore join --location FILE`",
+             with `lifeboat restore join`",
         ),
         (false, true, true) => Some(
             "the other nodes do not know this result yet, because it has not been written to the location. If this \

@@ -38,11 +38,11 @@ async fn main() -> Result<()> {
         dir: Some(dir.join("testbed")),
         namespace: "lifeboat".into(),
         restores: true,
-        // Any master may be asked to open a backup, and does so with its own API server's program.
+        // Any node may be asked to open a backup, and does so with its own API server's program.
         bed: TestbedOptions { api_servers: 3, node_dirs: vec!["/root".into()], ..TestbedOptions::default() },
         ..ClusterSetup::named("demo")
     };
-    println!("starting three masters and an S3 server");
+    println!("starting three control-plane nodes and an S3 server");
     let mut cluster = TestCluster::start(setup).await?;
     // No kubelets run here, and the plugin reaches an agent through its pod.
     let _kubelets = register_agents(&cluster).await?;

@@ -341,7 +341,7 @@ async fn the_old_data_is_kept_until_it_is_cleaned_up() -> Result<()> {
     masters.start_etcd().await?;
     let old_data = wait_restored(&masters, node, masters.see_equal().await?).await?;
     let (old, id) = (node.path(VOLUME).join(&old_data), old_data.split('/').nth(1).context("no id")?);
-    let command = format!("lifeboat restore cleanup --restore {id}");
+    let command = format!("lifeboat restore cleanup {id}");
     let status = masters.run(node, &["restore", "status"]).await?.ended(0, &[&old_data, &command])?;
     assert_wording("file-restore-status", status.out.lines().next().context("no output")?);
 

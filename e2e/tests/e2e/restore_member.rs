@@ -187,9 +187,7 @@ async fn a_repair_that_waits_for_the_lock_can_be_cancelled() -> Result<()> {
     approve(&cluster, "off").await?;
     // No field tells this wait from the step that it is part of.
     cluster
-        .wait_for("etcdr", "off", MINUTE, |r| {
-            message(r).contains("waiting for the re-initialisation of another member")
-        })
+        .wait_for("etcdr", "off", MINUTE, |r| message(r).contains("waiting for the repair of another member"))
         .await?;
     cluster.kubectl(&["patch", "etcdr", "off", "--type=merge", "-p", r#"{"spec":{"cancel":true}}"#]).await?;
     let ended = cluster.wait_for("etcdr", "off", MINUTE, |r| is_condition(r, "Failed", "True")).await?;

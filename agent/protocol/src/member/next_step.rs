@@ -41,7 +41,7 @@ pub enum MemberEffect {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum MemberWait {
-    #[error("waiting for the re-initialisation of another member to finish")]
+    #[error("waiting for the repair of another member to finish")]
     Lock,
     #[error("etcd is stopped; waiting a few seconds for its last messages to reach the other members")]
     AfterStop,
@@ -50,9 +50,9 @@ pub enum MemberWait {
     #[error("the member is catching up with the leader")]
     CatchUp,
     #[error(
-        "the member has not caught up with the leader within 30 minutes. The re-initialisation lock was released, and \
+        "the member has not caught up with the leader within 30 minutes. The repair lock was released, and \
          the old data is kept. Check etcd's log and the disk on this node. To retry, restart lifeboat-member.service, \
-         or restart the etcd pod if the supervisor runs the re-initialisation"
+         or restart the etcd pod if the supervisor runs the repair"
     )]
     Behind,
     #[error(
@@ -63,7 +63,7 @@ pub enum MemberWait {
     #[error(
         "etcd's data directory cannot be read. The member may already have voted with that data, so Lifeboat neither \
          starts etcd nor moves the data. Repair the disk, or remove this member (`etcdctl member remove`) and \
-         re-initialise it again"
+         repair it again"
     )]
     Unreadable,
     #[error(

@@ -92,7 +92,7 @@ impl KnownStores {
 /// Who else decides what runs here, in words; then the guard has no say.
 pub fn find_active_operation(site: &RestoreHost) -> Result<Option<String>, HostRestoreError> {
     if is_rejoining(&site.place) {
-        return Ok(Some("a re-initialisation of this member".to_owned()));
+        return Ok(Some("a repair of this member".to_owned()));
     }
     if refuse_while_something_waits(&site.place).is_err() && !is_staging_abandoned(&site.place) {
         return Ok(Some("a restore from a file".to_owned()));

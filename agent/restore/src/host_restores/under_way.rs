@@ -43,7 +43,7 @@ pub fn refuse_while_order_waits(place: &EtcdDirectories) -> Result<(), HostResto
             let way_out = if is_running {
                 ""
             } else {
-                ". Its executor is not running on this node, so afterwards run `lifeboat restore join --location FILE` \
+                ". Its executor is not running on this node, so afterwards run `lifeboat restore join` \
                  to process the cancellation"
             };
             return Err(HostRestoreError::Refused(format!(

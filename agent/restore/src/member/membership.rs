@@ -38,7 +38,7 @@ impl MembershipReport {
             Ok(())
         } else {
             Err(format!(
-                "the other members now belong to cluster {}, but the re-initialisation began in cluster {began_in}. If \
+                "the other members now belong to cluster {}, but the repair began in cluster {began_in}. If \
                  they were restored, restore this node too",
                 cluster.id
             ))

@@ -64,7 +64,7 @@ struct MemberObservation {
 impl MemberObservation {
     fn why(&self) -> String {
         let why = self.called_off.as_ref().or(self.peers.complaint.as_ref());
-        why.cloned().unwrap_or_else(|| "another member is being re-initialised".to_owned())
+        why.cloned().unwrap_or_else(|| "another member is being repaired".to_owned())
     }
 }
 
@@ -138,7 +138,7 @@ impl<'r> MemberRun<'r> {
 
     fn record(&mut self, record: MemberRecord) -> Result<(), HostRestoreError> {
         self.journal.append(record)?;
-        tracing::info!(?record, "recorded in the re-initialisation journal");
+        tracing::info!(?record, "recorded in the repair journal");
         Ok(())
     }
 
@@ -311,7 +311,7 @@ impl<'r> MemberRun<'r> {
                  members{away}"
             )
         } else {
-            format!("{name} was not re-initialised: {}", read_give_up_reason(self.directory.root()).unwrap_or_default())
+            format!("{name} was not repaired: {}", read_give_up_reason(self.directory.root()).unwrap_or_default())
         };
         Ok(self.end(rejoined, &message))
     }

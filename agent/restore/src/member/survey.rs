@@ -141,7 +141,7 @@ impl MemberSurvey {
         }
         if own.is_some() && self.serves() {
             let words = "this member appears healthy (it responds, votes and has a leader): check that it is the one \
-                         that you want to re-initialise";
+                         that you want to repair";
             find(FindingKind::MemberServes, words);
         }
         findings

@@ -78,7 +78,7 @@ impl RestoreAgent {
             match begin_member_run(&site, &id, asker, known).await {
                 // Who follows what is begun here starts its executor again.
                 Err(error) if directory.asked().is_ok_and(|asked| asked.is_some()) => {
-                    tracing::warn!(%error, "the re-initialisation is recorded, but its executor could not be \
+                    tracing::warn!(%error, "the repair is recorded, but its executor could not be \
                                             started; the agent will try again");
                     directory
                 }
@@ -89,7 +89,7 @@ impl RestoreAgent {
             match directory.end() {
                 Ok(Some(end)) => return Ok(end),
                 Ok(None) => {}
-                Err(error) => tracing::warn!(%error, "cannot determine whether the re-initialisation has finished"),
+                Err(error) => tracing::warn!(%error, "cannot determine whether the repair has finished"),
             }
             rest(cancel).await?;
         }
@@ -155,7 +155,7 @@ fn check_approval(directory: &MemberRunDirectory, is_approved: bool) -> Result<(
     }
     Err(RestoreTaskError::Because(
         Reason::ApprovalMismatch,
-        "spec.approval does not match this plan's approval code, or the plan has blockers: the re-initialisation was \
+        "spec.approval does not match this plan's approval code, or the plan has blockers: the repair was \
          not started"
             .to_owned(),
     ))
@@ -164,7 +164,7 @@ fn check_approval(directory: &MemberRunDirectory, is_approved: bool) -> Result<(
 fn stopped() -> RestoreTaskError {
     RestoreTaskError::Because(
         Reason::Interrupted,
-        format!("the agent stopped waiting for the re-initialisation ({})", Timestamp::now()),
+        format!("the agent stopped waiting for the repair ({})", Timestamp::now()),
     )
 }
 

@@ -121,7 +121,7 @@ fn told(
         Outcome::Committed => format!(
             "The cluster was restored to backup {}, revision {}; new revisions start from {}. Persistent volumes were \
              not restored. The old data is kept on the control-plane nodes. Before the next `kubeadm upgrade`, remove \
-             it on each node with `lifeboat restore cleanup --restore {id}`{}",
+             it on each node with `lifeboat restore cleanup {id}`{}",
             order.backup.backup_id,
             order.backup.revision,
             order.bump_to,

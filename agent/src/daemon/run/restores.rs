@@ -110,7 +110,7 @@ fn by_hand(restore: &EtcdRestore) -> &'static str {
     if restore.spec.member.is_some() {
         "run `lifeboat member repair` on this member's node, which repairs only that member"
     } else {
-        "run `lifeboat restore` on the control-plane nodes"
+        "run `lifeboat restore create` on a control-plane node"
     }
 }
 

@@ -34,7 +34,17 @@ pub async fn publish_order(
             // Or an order was written once and never begun.
             Err(RestoreStartError::Refused(
                 StartRefusal::AlreadyRan | StartRefusal::ForgedOrder | StartRefusal::StaleOrder,
-            )) if attempt < MOST_ATTEMPTS => restore = again(attempt + 1),
+            )) => {
+                // The advice of these refusals is for an EtcdRestore, whose attempt the user can change.
+                if attempt >= MOST_ATTEMPTS {
+                    return Err(HostRestoreError::Refused(
+                        "this node has used up all restore IDs for this backup. Start the restore on another \
+                         control-plane node"
+                            .to_owned(),
+                    ));
+                }
+                restore = again(attempt + 1);
+            }
             begun => return Ok(begun?),
         }
     }

@@ -17,17 +17,17 @@ pub fn render(report: &BenchReport<RestoreFigures, RestoreMeasurements>) -> Stri
     let nothing = || "–".to_owned();
     let lines = [
         ("outage, as clients saw it", both(|run| run.outage_seen, " s")),
-        ("outage, as the masters' journals say", both(|run| run.outage_told, " s")),
+        ("outage, according to the nodes' journals", both(|run| run.outage_told, " s")),
         ("the same pods stopped and started, nothing restored", [spread(restarted, " s"), nothing()]),
-        ("staging on all masters at once", both(|run| run.staging, " s")),
-        ("`cp` and `etcdutl snapshot restore` on all masters at once", [spread(staged_by_hand, " s"), nothing()]),
+        ("staging on all nodes at once", both(|run| run.staging, " s")),
+        ("`cp` and `etcdutl snapshot restore` on all nodes at once", [spread(staged_by_hand, " s"), nothing()]),
         ("executor's peak RSS", both(|run| run.executor_peak_rss_mib, " MiB")),
     ];
     for (what, [large, small]) in lines {
         text.push_str(&format!("| {what} | {large} | {small} |\n"));
     }
     let how = format!(
-        "medians of {} rounds (memory: the worst of them); all three masters, the S3 server and the bench share \
+        "medians of {} rounds (memory: the worst of them); all three nodes, the S3 server and the bench share \
          these cores and one disk",
         report.runs
     );

@@ -33,7 +33,7 @@ impl RestoreFollower {
             }
             let is_wished = run.root().join(CANCEL).exists();
             if !is_wished && is_called_off(found.as_ref(), asked.attempt, self.followed.contains(id)) {
-                tracing::info!(restore = asked.name, "cancellation of the re-initialisation was requested");
+                tracing::info!(restore = asked.name, "cancellation of the repair was requested");
                 write_administrator_request(run.root(), CANCEL).map_err(HostRestoreError::from)?;
             }
         }
