@@ -70,15 +70,16 @@ pub enum LifeboatCommand {
     /// Write the disaster kit: the instructions, locations, members and public keys that you need if all control-plane
     /// nodes are lost. It contains no secrets.
     Kit(Box<KitArguments>),
-    /// Low-level commands for this node's etcd, compatible with Kublr's.
+    /// Low-level commands for this node's etcd. They match the etcd commands of the Kublr distribution.
     #[command(subcommand)]
     Etcd(Box<EtcdCommand>),
-    /// Install or remove Lifeboat's supervisor in etcd's pod.
+    /// Install or remove the supervisor: an optional wrapper in etcd's pod that performs a prepared restore or repair
+    /// when etcd starts.
     EtcdPod(Box<EtcdPodCommand>),
     /// Install the lifeboat binary and etcd's tools on this machine. The chart does this automatically.
     Install(HostInstallArguments),
-    /// Create a signing key for backups that you take on this machine without an agent. Agents use the installation's
-    /// key.
+    /// Create a signing key for backups that you take on this machine. You do not need it if the Helm chart is
+    /// installed: its agents already have a key.
     Keygen {
         /// Directory of Lifeboat's state on this machine.
         #[arg(long, env = "LIFEBOAT_STATE_DIR", default_value = "/var/lib/lifeboat")]

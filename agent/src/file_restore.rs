@@ -44,15 +44,15 @@ pub enum FileRestoreAction {
 /// Flags that apply only to a restore from a file.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct FileRestoreOptions {
-    /// Accept a file whose final SHA-256 is wrong or missing, as in a copy of member/snap/db. Every page in use is
-    /// still verified.
+    /// Accept a file without a valid checksum at its end. A copy of member/snap/db needs this. The database is still
+    /// verified.
     #[arg(long, requires = "file")]
     pub skip_hash_check: bool,
     /// Version of etcd on this node, such as 3.6 [default: detected].
     #[arg(long, value_name = "MINOR", requires = "file")]
     pub etcd_version: Option<EtcdMinorVersion>,
-    /// Start a new restore, even if this node was already restored from this file, or is stuck in an earlier restore
-    /// that can no longer be cancelled.
+    /// Discard the earlier restore request (the "order") and start again. Use it to restore the same file twice, or if
+    /// a restore is stuck and can no longer be cancelled.
     #[arg(long, requires = "file")]
     pub replace_order: bool,
 }

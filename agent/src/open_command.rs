@@ -63,8 +63,8 @@ pub struct OpenArguments {
     /// Path of an etcd binary to use instead of the one that Lifeboat installed. etcdutl must be in the same directory.
     #[arg(long, value_name = "FILE")]
     etcd: Option<PathBuf>,
-    /// The API server's encryption configuration at the time of the backup. [default: the current one, or the one in
-    /// the backup if that fits better]
+    /// The API server's encryption configuration at the time of the backup. [default: this node's file, or the copy in
+    /// the backup if that can decrypt more of the data]
     #[arg(long, value_name = "FILE")]
     encryption_provider_config: Option<PathBuf>,
     /// Directory of Lifeboat's state on this machine. A temporary copy of the backup is stored there while the backup

@@ -56,18 +56,20 @@ pub enum RestoreCommand {
     /// Show the details and the progress of a restore.
     #[command(aliases = aliases::DESCRIBE)]
     Describe(list::DescribeArguments),
-    /// Cancel the running restore: all nodes roll back to the old data. Has no effect if the nodes have already
-    /// committed the restore.
+    /// Cancel the running restore: all nodes roll back to the old data. You can cancel until the nodes have decided to
+    /// keep the restored data.
     Cancel(cancel_or_release::RestoreRequestArguments),
-    /// Undo a restore by restoring its safety backup. Shows the plan, and asks for confirmation.
+    /// Undo a restore: restore the safety backup that Lifeboat took just before it. Shows the plan, and asks for
+    /// confirmation.
     Undo(Box<undo::UndoArguments>),
     /// Check that the cluster works after a restore or a rebuild. Exits with 1 unless every check passes.
     Check(outcome::RestoreCheckArguments),
     /// Start the control plane after a restore that was started with --hold. Run it on every control-plane node.
     Release(cancel_or_release::RestoreRequestArguments),
-    /// Commit or roll back a restore whose location is permanently lost, using the journals of all control-plane nodes.
+    /// Finish a restore that is stuck because the backup storage is permanently lost. Uses the progress file (journal)
+    /// of each control-plane node.
     Decide(decide::DecideArguments),
-    /// Re-apply Lifeboat's schedules, locations and store credentials as they were before a restore.
+    /// Put back Lifeboat's own schedules, locations and storage credentials, which a restore also reverts.
     Reapply(reapply::ReapplyArguments),
     /// Show or remove the old data that restores left on this node.
     Cleanup(cleanup::CleanupArguments),

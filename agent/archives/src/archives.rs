@@ -76,8 +76,8 @@ impl ArchiveSelector {
 /// The key that decrypts an encrypted backup.
 #[derive(Debug, clap::Args)]
 pub struct IdentityArguments {
-    /// File with the age identity (private key) of one of the backup's recipients, as written by age-keygen. Required
-    /// only for an encrypted backup.
+    /// Private key file that decrypts the backup, as written by the tool age-keygen. Required only for an encrypted
+    /// backup.
     #[arg(long, value_name = "FILE", env = "LIFEBOAT_IDENTITY")]
     identity: Option<PathBuf>,
 }

@@ -34,7 +34,7 @@ pub struct RebuildArguments {
     /// Name of this machine's Node object. [default: the host name]
     #[arg(long, value_name = "NAME", value_parser = parse_dns_name)]
     pub(crate) node_name: Option<String>,
-    /// IP address of this machine. [default: the address that it would use to reach the old control-plane nodes]
+    /// IP address of this machine. [default: the source address of its route to the old nodes' addresses]
     #[arg(long)]
     pub(crate) address: Option<IpAddr>,
     /// New API endpoint for worker nodes and users. [default: the old endpoint]
@@ -70,8 +70,9 @@ pub struct RebuildArguments {
     /// server is the old control plane, you will have two control planes.
     #[arg(long = "old-nodes-gone", alias = "old-masters-gone")]
     pub(crate) old_masters_gone: bool,
-    /// Do not take over any location, so that the real cluster can still write backups. Use this for a drill, on a
-    /// machine that can reach the store but nothing else in the real cluster.
+    /// For a test: keep the owner of the backup locations unchanged. By default the rebuilt cluster becomes their
+    /// owner, and the original cluster can no longer write backups. Test on a machine that can reach the backup
+    /// storage, but nothing else in the original cluster.
     #[arg(long)]
     pub(crate) leave_location: bool,
     /// Directory for Lifeboat's state on this host. Use the same path as agent.stateDir in the chart's values.

@@ -51,8 +51,8 @@ pub struct EtcdBackupArguments {
     /// when quorum is lost. Requires --file.
     #[arg(long, requires = "file")]
     without_leader: bool,
-    /// Timeout for reading the snapshot from etcd, such as 5m (default 90s). A slow read makes etcd's database grow.
-    /// If you set it together with --file, it also covers writing to the disk.
+    /// Timeout for reading the snapshot from etcd, such as 5m (default 90s). Keep it short: etcd's database can grow
+    /// while etcd sends a snapshot. With --file, it also covers writing to the disk.
     #[arg(long, alias = "transfer-seconds", value_name = "DURATION", value_parser = parse_timeout)]
     transfer_timeout: Option<u64>,
     /// Print nothing on success. Useful with cron, which sends all output by mail.

@@ -51,9 +51,9 @@ pub struct RepairOptions {
     /// Client URL of another etcd member. Use it if this node has lost its member list. Can be repeated.
     #[arg(long = "endpoint", value_name = "URL")]
     pub endpoints: Vec<String>,
-    /// Continue even if this node cannot reach any other member, for example because it cannot resolve their names. Use
-    /// this only if you know that all other members are healthy. Applies to Kublr's own etcd pod; Lifeboat's supervisor
-    /// always checks the other members itself.
+    /// Only for Kublr's own etcd pod: continue even if this node cannot reach any other member, for example because it
+    /// cannot resolve their names. Use this only if you know that all other members are healthy. With kubeadm or
+    /// Lifeboat's supervisor, the repair always checks the other members.
     #[arg(long)]
     pub no_quorum_check: bool,
     /// Repair the member again, even if it was repaired within the last 15 minutes and is a voting member. Without this

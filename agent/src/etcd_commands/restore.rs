@@ -43,8 +43,8 @@ pub struct EtcdRestoreArguments {
     /// The snapshot file to restore. Use the same file on every control-plane node.
     #[arg(long, alias = "from-file")]
     file: Option<PathBuf>,
-    /// The restore request, FILE.order, that the first node (sorted by name) wrote next to the snapshot. Required on
-    /// every other control-plane node.
+    /// Path of the restore request, such as /root/etcd.db.order. Run the restore first on the node whose name is first
+    /// alphabetically, which creates this file. Required on every other control-plane node.
     #[arg(long, requires = "file")]
     order: Option<PathBuf>,
     /// Restore now, instead of at the next start of etcd. etcd and the API server must be stopped. Without --file,
@@ -78,8 +78,8 @@ pub struct EtcdRestoreArguments {
     /// still verified.
     #[arg(long, requires = "file")]
     skip_hash_check: bool,
-    /// Accept a file from another cluster. Specify the UID of that cluster's kube-system namespace, or `none` if the
-    /// file contains no Kubernetes objects or they are encrypted at rest.
+    /// Accept a file from another cluster. Specify the UID of that cluster's kube-system namespace, or `none` if that
+    /// namespace is missing or encrypted in the file.
     #[arg(long, value_name = "UID", requires = "file")]
     allow_other_cluster: Option<String>,
     /// Restore even if this node's encryption configuration cannot read the file's Secrets or other objects.

@@ -17,7 +17,8 @@ use lifeboat_master::host::variables::{ContainerEnvironment, EnvValue};
 /// command in etcd's data volume.
 #[derive(Clone, Debug, clap::Args)]
 pub struct SupervisorArguments {
-    /// Root of etcd's data volume, which contains the control files. [default: the mount that contains --data-dir]
+    /// Root of etcd's data volume, where restore requests, commands and their results are kept. [default: the mount
+    /// that contains --data-dir]
     #[arg(long, value_name = "DIR")]
     volume: Option<PathBuf>,
     /// Directory with etcd's tools, one subdirectory per minor version. If it has no tools, those next to the etcd

@@ -33,7 +33,7 @@ const LOCATION_ONLY: [&str; 9] = [
 pub struct PlanArguments {
     #[command(flatten)]
     pub backup: BackupSelector,
-    /// Restore from this etcd snapshot file instead of a backup in a location.
+    /// Restore from this etcd snapshot file instead of a backup in a location. A path as BACKUP means the same.
     #[arg(long, alias = "from-file", value_name = "SNAPSHOT", conflicts_with_all = BackupSelector::ARGUMENTS,
         conflicts_with_all = LOCATION_ONLY)]
     pub file: Option<PathBuf>,
@@ -74,8 +74,8 @@ pub struct StartArguments {
 /// Whether a plan is carried out.
 #[derive(Debug, clap::Args)]
 pub struct Approval {
-    /// The approval code of the plan that you have read. The restore starts without a question, unless the plan has
-    /// changed.
+    /// The approval code of the plan that you have read. The restore starts without asking for confirmation. If the
+    /// plan has changed, it does not start.
     #[arg(long, alias = "approve", value_name = "CODE")]
     pub code: Option<String>,
     #[command(flatten)]
@@ -126,8 +126,8 @@ pub struct RestoreOptions {
     /// snapshot.
     #[arg(long, value_name = "SHA256", help_heading = OVERRIDES)]
     pub trust: Option<String>,
-    /// Accept the backup even though this node's data does not confirm that the backup is from this cluster. Specify
-    /// the UID of the kube-system namespace in the backup.
+    /// Restore a backup of another cluster, or one whose cluster this node cannot check. Specify the UID of the
+    /// kube-system namespace in the backup. The plan tells you if you need this flag.
     #[arg(long, value_name = "UID", help_heading = OVERRIDES)]
     pub allow_other_cluster: Option<String>,
     /// Restore even if the encryption configuration cannot read the backup's Secrets or other objects.
@@ -137,27 +137,27 @@ pub struct RestoreOptions {
     /// backup's Secrets are readable.
     #[arg(long, help_heading = ADVANCED)]
     pub skip_inspection: bool,
-    /// A member of the etcd cluster. Use it if etcd is down and the backup's member list is outdated, once for each
-    /// control-plane node.
+    /// A member of the etcd cluster, such as m0=https://10.0.0.10:2380. Use it if etcd is down and the backup's member
+    /// list is outdated. Repeat the flag for each control-plane node.
     #[arg(long = "cluster-member", alias = "member", value_name = "NAME=PEERURL", value_parser = parse_member, help_heading = ADVANCED)]
     pub members: Vec<MemberAddress>,
-    /// A control-plane node that is powered off or destroyed. If it has no guard, wipe it before you power it on again.
-    /// Can be repeated.
+    /// Restore without this control-plane node, which must be powered off or destroyed. Before you start it again,
+    /// follow docs/how-to/after-a-restore.md. Can be repeated.
     #[arg(long, value_name = "NAME")]
     pub lost: Vec<String>,
-    /// Accept that the lost nodes form a quorum. If they start again with their old data, and can reach neither the
-    /// other nodes nor the location, you have two separate clusters.
+    /// Restore even though so many nodes are --lost that they could have quorum on their own. Keep them powered off:
+    /// otherwise they can form a second cluster (split brain).
     #[arg(long, requires = "lost", help_heading = OVERRIDES)]
     pub acknowledge_lost_quorum: bool,
     /// Whether to take a safety backup of the current state. Default: required if etcd is up on this node, otherwise
     /// skipped.
     #[arg(long, value_enum, help_heading = ADVANCED)]
     pub safety: Option<SafetyChoice>,
-    /// After the commit, keep the Kubernetes API down until you run `lifeboat restore release` on each control-plane
+    /// Restore etcd, but keep the API servers stopped until you run `lifeboat restore release` on each control-plane
     /// node, so that you can restore your volumes first.
     #[arg(long = "hold", alias = "hold-before-release")]
     pub hold_before_release: bool,
-    /// Timeout for staging the backup on all nodes.
+    /// How long to wait until every node has joined, and has downloaded and prepared the backup.
     #[arg(long = "stage-timeout", alias = "stage-seconds", value_name = "DURATION", default_value = "1h",
         value_parser = parse_timeout, help_heading = ADVANCED)]
     pub stage_seconds: u32,
@@ -165,11 +165,11 @@ pub struct RestoreOptions {
     #[arg(long = "outage-timeout", alias = "outage-seconds", value_name = "DURATION", default_value = "15m",
         value_parser = parse_timeout, help_heading = ADVANCED)]
     pub outage_seconds: u32,
-    /// Confirm that every API server uses only the etcd member on its own node. etcd then starts once instead of twice.
+    /// Confirm that every API server uses only the etcd member on its own node. This shortens the API downtime.
     #[arg(long, help_heading = ADVANCED)]
     pub loopback_api_servers: bool,
-    /// Discard the contents of etcd's data directory. Use it if this node's disk was wiped, even if etcd has started a
-    /// new cluster there since. The members are taken from the backup, or from --cluster-member.
+    /// Use it if this node has lost its etcd data, also if etcd now runs there as a new, empty cluster. Whatever is in
+    /// etcd's data directory is discarded. The members are taken from the backup, or from --cluster-member.
     #[arg(long, help_heading = ADVANCED)]
     pub without_data: bool,
     #[command(flatten)]

@@ -25,8 +25,8 @@ use super::restore_selector::RestoreSelector;
 #[derive(Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("what").required(true).args(["surrender", "journals", "decision"]))]
 pub struct DecideArguments {
-    /// Prevent this node from writing a commit or rollback decision, and print the path of its journal. Copy that
-    /// journal to the node on which you decide.
+    /// Step 1, on every node: stop the automatic decision, and print the path of this node's journal, which the next
+    /// step needs. This does not cancel the restore.
     #[arg(long)]
     surrender: bool,
     /// The journal of another control-plane node, copied after you ran --surrender there. Repeat it for each of the

@@ -31,8 +31,8 @@ pub enum GuardCommand {
         #[command(flatten)]
         node: Box<NodeArguments>,
     },
-    /// Override the guard, and start etcd and the API server with this node's existing data. Use this only if the other
-    /// control-plane nodes are back on the same data.
+    /// Override the guard, and start etcd and the API server with this node's existing data. Use this only if you
+    /// reverted all other control-plane nodes to their data from before the restore, for example from VM snapshots.
     Overrule {
         #[command(flatten)]
         node: Box<NodeArguments>,

@@ -28,8 +28,8 @@ const LARGEST_CODE: u64 = 1 << 10;
 /// Flags of `restore join`.
 #[derive(Debug, clap::Args)]
 pub struct RestoreJoinArguments {
-    /// The join code that was printed when the restore was started. Without it, the installation's key on this node is
-    /// tried first, and then you are asked for the code.
+    /// The join code that was printed when the restore was started. For a restore from a location, you can omit it: the
+    /// command asks for the code if it needs it.
     #[arg(long, env = "LIFEBOAT_JOIN_CODE", hide_env_values = true)]
     code: Option<String>,
     /// This node's copy of the snapshot file, if the restore was started with --file.
@@ -39,8 +39,8 @@ pub struct RestoreJoinArguments {
     place: ArchiveLocationArguments,
     #[command(flatten)]
     unlock: IdentityArguments,
-    /// Discard the contents of etcd's data directory. Use it if this node's disk was wiped, even if etcd has started a
-    /// new cluster there since.
+    /// Use it if this node has lost its etcd data, also if etcd now runs there as a new, empty cluster. Whatever is in
+    /// etcd's data directory is discarded.
     #[arg(long)]
     without_data: bool,
     /// Return without waiting for the restore to finish.

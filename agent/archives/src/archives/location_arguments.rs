@@ -28,11 +28,13 @@ pub struct StateArguments {
 pub struct LocationSelector {
     /// Name of a location that is saved on this node, or a location file [default: the only saved location]
     ///
-    /// A location file contains the YAML of an EtcdBackupLocation. Credentials are read from the file that
-    /// `credentialsFile` specifies next to the bucket (with the lines AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…,
-    /// or the variables of another store), from the location's Secret in the same file, or from the store's usual
-    /// environment variables. The CA is read from `caBundleFile`, or from the location's ConfigMap in the same file.
-    /// For a directory, set `spec.directory.path`.
+    /// A location file contains the YAML of an EtcdBackupLocation. For a directory, set `spec.directory.path`.
+    ///
+    /// Provide the credentials in one of three ways. (1) Add the location's Secret to the location file. (2) Set
+    /// `credentialsFile`, such as `spec.s3.credentialsFile`, to a file with lines such as AWS_ACCESS_KEY_ID=… and
+    /// AWS_SECRET_ACCESS_KEY=…. (3) Export those variables.
+    ///
+    /// For a private CA, set `caBundleFile`, or add the location's ConfigMap to the location file.
     #[arg(long, value_name = "NAME|FILE", env = LOCATION)]
     pub location: Option<PathBuf>,
     /// Name of the location, if the location file describes several.

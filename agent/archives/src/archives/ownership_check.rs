@@ -21,8 +21,8 @@ const PATIENCE: Duration = Duration::from_secs(30);
 pub struct OwnershipArguments {
     #[command(flatten)]
     pub(super) state: StateArguments,
-    /// Change backups even if the location's owner.json does not list this machine as a control-plane node of their
-    /// cluster. Use this only if that cluster no longer exists, or if you administer it.
+    /// Continue even if the location's owner.json says that the backups do not belong to this node's cluster. Use this
+    /// only if the cluster that owns them no longer exists, or if you administer it.
     #[arg(long)]
     although_not_owner: bool,
 }

@@ -47,9 +47,8 @@ pub struct RetentionArguments {
     /// Consider only the backups of this schedule. By default, the policy is applied to each schedule separately.
     #[arg(long, value_name = "NAME", alias = "from-schedule")]
     schedule: Option<String>,
-    /// Consider only backups that no schedule created. The policy is applied separately to manual backups (from
-    /// commands, cron jobs or manually created EtcdBackups) and to the safety backups of restores. Without this flag,
-    /// all of these backups are kept.
+    /// Apply the policy to the backups that no schedule created, which are otherwise all kept. This includes the safety
+    /// backups of restores. They are counted separately: --keep-last 3 keeps 3 safety backups and 3 others.
     #[arg(long, conflicts_with = "schedule")]
     by_hand: bool,
     /// Time zone in which days, weeks, months and years begin.
