@@ -64,17 +64,17 @@ pub(super) fn decide_without_quorum(seen: &Observation) -> Diagnosis {
     };
     let unknown = survivors.iter().filter(|peer| peer.state.status().is_none() || seen.own_revision().is_none());
     let unknown = list(unknown.map(|peer| peer.name.as_str()));
-    let mut diagnosis = diagnosis.say(condition).say_if(
+    let wal = if seen.local.cluster().is_none() {
+        " After a crash, a copy of its database may lack the last writes until etcd has started once and replayed its WAL."
+    } else {
+        ""
+    };
+    let mut diagnosis = diagnosis.say(condition + wal).say_if(
         !unknown.is_empty(),
         format!(
             "Compare `lifeboat status` here and on {unknown}: continue only on the node with the highest revision."
         ),
     );
-    if seen.local.cluster().is_none() {
-        diagnosis = diagnosis.say(
-            "After a crash, the copy may lack the last writes. If you can, start etcd once first to replay its WAL.",
-        );
-    }
     let (lead, command) = if seen.node.is_kublr {
         diagnosis.page = "how-to/kublr-by-hand.md#restore-from-a-file";
         ("Then stop Kublr's services as the manual describes, and run", "etcd restore --perform")

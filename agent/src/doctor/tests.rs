@@ -195,7 +195,7 @@ fn each_situation_has_its_diagnosis_and_last_command() {
         (
             with(all(), |seen| seen.setup = Setup::RestoringFile(Box::default(), Some(Disk::default()))),
             Name::DiskFull,
-            "df -h",
+            "lifeboat restore cleanup",
         ),
         // No quorum.
         (

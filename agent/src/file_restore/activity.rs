@@ -18,6 +18,7 @@ use super::record::{Phase, Record, RecordDirectory};
 /// For how long no process may work on the restore before `watch` reports it as interrupted.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
+#[derive(Debug)]
 pub struct RestoreActivity {
     directory: RecordDirectory,
     record: Record,
