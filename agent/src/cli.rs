@@ -48,7 +48,6 @@ pub enum LifeboatCommand {
     /// Find out what is wrong with this node, and show the command that fixes it. Changes nothing.
     Doctor(Box<DoctorArguments>),
     /// Show the health of this node and of its etcd cluster.
-    #[command(alias = "health")]
     Status(Box<DoctorArguments>),
     /// Create, list, verify, download and delete backups.
     #[command(subcommand, aliases = aliases::BACKUP)]

@@ -47,8 +47,8 @@ pub struct EtcdRestoreArguments {
     /// alphabetically, which creates this file. Required on every other control-plane node.
     #[arg(long, requires = "file")]
     order: Option<PathBuf>,
-    /// Restore now, instead of at the next start of etcd. etcd and the API server must be stopped. Without --file,
-    /// perform the staged restore, or finish an interrupted one.
+    /// Restore now. etcd and the API server must be stopped. --file alone only prepares (stages) a restore for the next
+    /// start of etcd. --perform alone runs the prepared restore, or finishes an interrupted one.
     #[arg(long)]
     perform: bool,
     /// Cancel the staged restore, or let etcd start again after a restore that failed.

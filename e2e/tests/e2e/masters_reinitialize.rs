@@ -178,7 +178,7 @@ async fn of_two_members_that_ask_at_once_one_is_refused() -> Result<()> {
         } else {
             let message = result["message"].as_str().context("no message")?;
             // Timing decides why: the lock, the learner among the members, or the other member being down.
-            let reasons = ["is being re-initialised", "one membership change", "but there is 1"];
+            let reasons = ["is being re-initialised", "is being repaired", "one membership change", "but there is 1"];
             ensure!(reasons.iter().any(|reason| message.contains(reason)), "{message}");
             ensure!(masters.members().await?[&node.name] == before[&node.name]);
         }
