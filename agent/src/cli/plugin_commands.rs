@@ -13,11 +13,12 @@ pub fn redirect_to_plugin(root: &clap::Command, typed: &[OsString]) -> Option<St
     let is_restore = words.iter().any(|word| *word == "restore" || aliases::RESTORE.contains(word));
     if let Some(namespaces) = flag_value(typed, "--include-namespaces").filter(|_| is_restore) {
         let backup = shell_word(flag_value(typed, "--from-backup").unwrap_or("BACKUP"));
-        let flags: Vec<String> = namespaces.split(',').map(|name| format!("-n {}", shell_word(name))).collect();
+        let recover = |namespace: &str| format!("  kubectl lifeboat recover {backup} -n {}", shell_word(namespace));
+        let commands: Vec<String> = namespaces.split(',').map(recover).collect();
         return Some(format!(
             "a restore always replaces the whole cluster, so it has no --include-namespaces. To recover only these \
-             namespaces, run on a machine with a kubeconfig:\n\n  kubectl lifeboat recover {backup} {}",
-            flags.join(" ")
+             namespaces, run on a machine with a kubeconfig:\n\n{}",
+            commands.join("\n")
         ));
     }
     let needs_plugin = match words[..] {
@@ -60,7 +61,7 @@ mod tests {
     fn a_restore_of_some_namespaces_is_redirected_to_recover() {
         for (line, command) in [
             ("restore create --from-backup b --include-namespaces shop", "recover b -n shop"),
-            ("create restore --include-namespaces=shop,web", "recover BACKUP -n shop -n web"),
+            ("create restore --include-namespaces=shop,web", "recover BACKUP -n web"),
         ] {
             assert!(redirect(line).unwrap().ends_with(&format!("kubectl lifeboat {command}")), "{line}");
         }
