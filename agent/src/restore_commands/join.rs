@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use lifeboat_archives::archives::file::LocationFile;
 use lifeboat_archives::archives::{ArchiveLocationArguments, ClusterArchives, IdentityArguments};
+use lifeboat_cli::output::OutputFormat;
 use lifeboat_master::node::NodeArguments;
 use lifeboat_restore::cluster::begin::start_executor_by_hand;
 use lifeboat_restore::cluster::code::JoinCode;
@@ -48,6 +49,9 @@ pub struct RestoreJoinArguments {
     detach: bool,
     #[command(flatten)]
     file_options: FileRestoreOptions,
+    /// Output format, with --file.
+    #[arg(short, long, value_enum, value_name = "FORMAT", requires = "file")]
+    output: Option<OutputFormat>,
     #[command(flatten)]
     site: NodeArguments,
 }
@@ -61,10 +65,14 @@ pub async fn run(
         refuse_file_options(&arguments.file_options)?;
         return Ok(join_in_location(arguments, out, cancel).await?);
     }
-    let RestoreJoinArguments { code, file, file_options, place, unlock, site, .. } = arguments;
+    let RestoreJoinArguments { code, file, file_options, output, place, unlock, site, .. } = arguments;
     refuse_location_flags(&place, &unlock)?;
-    let request =
-        FileRestoreRequest { code, options: file_options, ..file_request(FileRestoreAction::Join, file, site) };
+    let request = FileRestoreRequest {
+        code,
+        options: file_options,
+        output: output.unwrap_or_default(),
+        ..file_request(FileRestoreAction::Join, file, site)
+    };
     Ok(file_restore::run(request, out, cancel).await?)
 }
 
