@@ -63,7 +63,12 @@ async fn backups_are_pinned_and_deleted_with_and_without_the_api() -> Result<()>
 
     let doomed = admin.back_up("doomed-too", None).await?;
     let kept = text_at(&scheduled[1], "/status/backupId")?;
-    let ids = [("20261124-000000-5d3f2a10", kept), ("20261109-000000-01a2b3c4", text_at(&doomed, "/status/backupId")?)];
+    let ids = [
+        ("20261124-000000-5d3f2a10", kept),
+        ("20261109-000000-01a2b3c4", text_at(&doomed, "/status/backupId")?),
+        // Restores are not enabled, so the agent has saved no location.
+        ("lifeboat backup", "LIFEBOAT_LOCATION=offsite.yaml lifeboat backup"),
+    ];
     let shown = admin.enter_on("master-0", confirmed(filled(commands(RETENTION, "without an API"), &ids))).await?;
     see(&shown, &[text_at(&scheduled[2], "/status/backupId")?])?;
     ensure!(admin.cluster.place_of(&scheduled[1]).join("pin.json").exists());
