@@ -69,7 +69,7 @@ pub enum RestoreCommand {
     /// Finish a restore that is stuck because the backup storage is permanently lost. Uses the progress file (journal)
     /// of each control-plane node.
     Decide(decide::DecideArguments),
-    /// Put back Lifeboat's own schedules, locations and storage credentials, which a restore also reverts.
+    /// Return Lifeboat's schedules, locations and storage credentials to their state before the restore.
     Reapply(reapply::ReapplyArguments),
     /// Show or remove the old data that restores left on this node.
     Cleanup(cleanup::CleanupArguments),

@@ -34,7 +34,7 @@ pub struct RebuildArguments {
     /// Name of this machine's Node object. [default: the host name]
     #[arg(long, value_name = "NAME", value_parser = parse_dns_name)]
     pub(crate) node_name: Option<String>,
-    /// IP address of this machine. [default: the source address of its route to the old nodes' addresses]
+    /// IP address of this machine. [default: the address that this machine would use to reach the old nodes]
     #[arg(long)]
     pub(crate) address: Option<IpAddr>,
     /// New API endpoint for worker nodes and users. [default: the old endpoint]
@@ -43,7 +43,7 @@ pub struct RebuildArguments {
     /// Virtual IP address that the old API server advertised, and that must not be replaced. [default: detected]
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
     pub(crate) keep_address: Vec<IpAddr>,
-    /// Address of the old node to replace with this machine's address in the static pods. [default: detected]
+    /// An address of the old node. In the static pods, it is replaced with this machine's address. [default: detected]
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
     pub(crate) replace_address: Vec<IpAddr>,
     /// etcd snapshot file to rebuild from, instead of a backup in a location.

@@ -43,12 +43,13 @@ pub struct EtcdRestoreArguments {
     /// The snapshot file to restore. Use the same file on every control-plane node.
     #[arg(long, alias = "from-file")]
     file: Option<PathBuf>,
-    /// Path of the restore request, such as /root/etcd.db.order. Run the restore first on the node whose name is first
-    /// alphabetically, which creates this file. Required on every other control-plane node.
+    /// Path of the restore request, such as /root/etcd.db.order. Begin on the node whose name comes first
+    /// alphabetically: the restore on that node creates this file. Required on every other control-plane node.
     #[arg(long, requires = "file")]
     order: Option<PathBuf>,
-    /// Restore now. etcd and the API server must be stopped. --file alone only prepares (stages) a restore for the next
-    /// start of etcd. --perform alone runs the prepared restore, or finishes an interrupted one.
+    /// Restore now. etcd and the API server must be stopped. Without this flag, the restore is only prepared (staged)
+    /// for the next start of etcd. If you use this flag without --file, it runs the prepared restore, or finishes an
+    /// interrupted one.
     #[arg(long)]
     perform: bool,
     /// Cancel the staged restore, or let etcd start again after a restore that failed.
@@ -61,8 +62,8 @@ pub struct EtcdRestoreArguments {
     /// this on every control-plane node once the restored etcd is up. etcd's supervisor does this automatically.
     #[arg(long, conflicts_with_all = ["file", "perform", "abort", "status"])]
     after_start: bool,
-    /// A member of the restored cluster. Use it if the member list in the file is outdated, once for each control-plane
-    /// node.
+    /// A member of the restored cluster. Use it if the member list in the file is outdated. Repeat the flag for each
+    /// control-plane node.
     #[arg(long = "cluster-member", alias = "member", value_name = "NAME=PEERURL", requires = "file",
         conflicts_with = "order", value_parser = parse_member)]
     members: Vec<MemberAddress>,

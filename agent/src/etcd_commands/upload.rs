@@ -50,8 +50,9 @@ pub struct BackupLocationArguments {
     /// UID of the cluster's kube-system namespace, if it cannot be read from etcd.
     #[arg(long, value_name = "UID", env = "LIFEBOAT_CLUSTER")]
     cluster: Option<String>,
-    /// Add this node to the location's owners (owner.json). Without agents, add this flag to the first backup on each
-    /// additional control-plane node. Never use it in a second cluster that was restored from a backup of this cluster.
+    /// Add this node to the location's owners (owner.json). The first node that writes to a location becomes its owner.
+    /// If no agents are installed, use this flag once on each other control-plane node, for its first backup. Never use
+    /// it in a second cluster that was restored from a backup of this cluster.
     #[arg(long, conflicts_with_all = ["file", "keep_last", "without_leader"])]
     join_owners: bool,
     /// Include this node's control-plane keys and configuration in the backup, for `lifeboat rebuild`. Requires a

@@ -33,7 +33,8 @@ const LOCATION_ONLY: [&str; 9] = [
 pub struct PlanArguments {
     #[command(flatten)]
     pub backup: BackupSelector,
-    /// Restore from this etcd snapshot file instead of a backup in a location. A path as BACKUP means the same.
+    /// Restore from this etcd snapshot file instead of a backup in a location. You can also pass the file's path as the
+    /// BACKUP argument.
     #[arg(long, alias = "from-file", value_name = "SNAPSHOT", conflicts_with_all = BackupSelector::ARGUMENTS,
         conflicts_with_all = LOCATION_ONLY)]
     pub file: Option<PathBuf>,
@@ -145,7 +146,7 @@ pub struct RestoreOptions {
     /// follow docs/how-to/after-a-restore.md. Can be repeated.
     #[arg(long, value_name = "NAME")]
     pub lost: Vec<String>,
-    /// Restore even though so many nodes are --lost that they could have quorum on their own. Keep them powered off:
+    /// Restore even if the lost nodes (--lost) could form a quorum of their own. Keep those nodes powered off:
     /// otherwise they can form a second cluster (split brain).
     #[arg(long, requires = "lost", help_heading = OVERRIDES)]
     pub acknowledge_lost_quorum: bool,
@@ -168,8 +169,9 @@ pub struct RestoreOptions {
     /// Confirm that every API server uses only the etcd member on its own node. This shortens the API downtime.
     #[arg(long, help_heading = ADVANCED)]
     pub loopback_api_servers: bool,
-    /// Use it if this node has lost its etcd data, also if etcd now runs there as a new, empty cluster. Whatever is in
-    /// etcd's data directory is discarded. The members are taken from the backup, or from --cluster-member.
+    /// Discard everything in etcd's data directory on this node. Use this flag if the node has lost its etcd data, even
+    /// if etcd has since started as a new, empty cluster. The members are taken from the backup, or from
+    /// --cluster-member.
     #[arg(long, help_heading = ADVANCED)]
     pub without_data: bool,
     #[command(flatten)]

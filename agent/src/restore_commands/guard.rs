@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 /// The guard of this node.
 #[derive(Debug, clap::Subcommand)]
 pub enum GuardCommand {
-    /// Install the guard on a node that has no agent to install it. The guard protects a node only if it was installed
+    /// Install the guard on this node, if no agent has installed it. The guard protects a node only if it was installed
     /// before the node went down.
     Install {
         #[command(flatten)]

@@ -40,8 +40,8 @@ pub struct RestoreJoinArguments {
     place: ArchiveLocationArguments,
     #[command(flatten)]
     unlock: IdentityArguments,
-    /// Use it if this node has lost its etcd data, also if etcd now runs there as a new, empty cluster. Whatever is in
-    /// etcd's data directory is discarded.
+    /// Discard everything in etcd's data directory on this node. Use this flag if the node has lost its etcd data, even
+    /// if etcd has since started as a new, empty cluster.
     #[arg(long)]
     without_data: bool,
     /// Return without waiting for the restore to finish.

@@ -16,8 +16,8 @@ use crate::download;
 pub enum BackupCommand {
     /// Back up etcd now.
     ///
-    /// If you give neither NAME nor --location, this runs a schedule, whose retention deletes the backup later. If you
-    /// give either, or no schedule can be run, the backup is kept until you delete it.
+    /// By default, this runs a schedule, and that schedule's retention deletes the backup later. If you specify NAME or
+    /// --location, the backup is kept until you delete it. It is also kept if no schedule can be run.
     Create(CreateBackupArguments),
     /// List backups, newest first.
     #[command(aliases = aliases::LIST)]

@@ -47,11 +47,11 @@ pub enum PluginRestoreCommand {
         /// Name of the EtcdRestore.
         restore: String,
     },
-    /// Undo a restore, from the backup that Lifeboat took just before it (the safety backup).
+    /// Undo a restore: return to the safety backup that Lifeboat took just before the restore.
     ///
     /// Shows the plan, asks for confirmation, and follows the restore.
     Undo(UndoRestoreArguments),
-    /// Put back Lifeboat's own schedules, locations and bucket credentials, which a restore also reverts.
+    /// Return Lifeboat's schedules, locations and storage credentials to their state before the restore.
     ///
     /// If you had deleted a schedule or location and the restore re-created it, it is deleted again. Its backups are
     /// kept. The command reads the old data on the control-plane nodes, so run it before `lifeboat restore cleanup`.
@@ -95,8 +95,8 @@ pub struct RestoreArguments {
     /// the Kubernetes API.
     #[arg(long, value_name = "PATH", conflicts_with = "identity_secret")]
     pub identity_file: Option<String>,
-    /// Name of a Secret in Lifeboat's namespace, and of its data field that has the private key, such as
-    /// backup-key/key.txt.
+    /// Secret and data field that contain the private key, such as backup-key/key.txt. The Secret must be in Lifeboat's
+    /// namespace.
     #[arg(long, value_name = "SECRET/KEY", value_parser = parse_secret_key)]
     pub identity_secret: Option<SecretKey>,
     /// Restore even if the encryption configuration cannot read the backup's Secrets or other objects.
@@ -134,8 +134,8 @@ pub struct FollowArguments {
     /// Exit after the approval, without waiting for the outcome.
     #[arg(long)]
     pub detach: bool,
-    /// Longest wait for the plan, and then for the outcome, such as 30m. What was approved continues. [default: no
-    /// limit]
+    /// How long to wait, such as 30m. The limit applies separately to the plan and to the outcome. An approved restore
+    /// or repair continues after the timeout. [default: no limit]
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub timeout: Option<Duration>,
 }
@@ -164,8 +164,8 @@ pub struct UndoRestoreArguments {
     /// File on every control-plane node with the private key for the safety backup. [default: same as the restore]
     #[arg(long, value_name = "PATH", conflicts_with = "identity_secret")]
     pub identity_file: Option<String>,
-    /// Name of a Secret in Lifeboat's namespace, and of its data field that has the private key, such as
-    /// backup-key/key.txt.
+    /// Secret and data field that contain the private key, such as backup-key/key.txt. The Secret must be in Lifeboat's
+    /// namespace.
     #[arg(long, value_name = "SECRET/KEY", value_parser = parse_secret_key)]
     pub identity_secret: Option<SecretKey>,
     /// Undo even if the encryption configuration cannot read the safety backup's Secrets or other objects.

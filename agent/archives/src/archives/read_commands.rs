@@ -19,7 +19,7 @@ use super::{
 
 #[derive(Debug, clap::Args)]
 pub struct ListArguments {
-    /// List only the backup with this name or ID, `latest`, or the backups of the schedule with this name.
+    /// Name or ID of a backup, `latest`, or the name of a schedule. Only the matching backups are listed.
     #[arg(value_name = "NAME")]
     backup: Option<String>,
     /// List only the backups of this schedule.
