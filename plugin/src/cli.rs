@@ -231,7 +231,7 @@ pub enum MemberCommand {
     List(OutputArguments),
     /// Replace the data of one etcd member with a copy from the other members. No backup is needed.
     ///
-    /// The other members must have quorum. Shows the plan, asks for confirmation, and follows the repair.
+    /// All other members must be healthy. Shows the plan, asks for confirmation, and follows the repair.
     Repair {
         /// The control-plane node whose etcd data is replaced.
         node: String,

@@ -1,5 +1,7 @@
 //! The decision, and its first part: causes on this node, which come before anything that replaces data. Pure.
 
+use std::path::Path;
+
 use lifeboat_crds::Quantity;
 use lifeboat_etcd::status::MemberStatus;
 use lifeboat_master::host::shell_words::shell_word;
@@ -9,17 +11,20 @@ use super::decide_cluster::decide_cluster;
 use super::diagnosis::Effect::{KeepsData, RepairsMember, RestoresBackup, RestoresOwnData};
 use super::diagnosis::{Diagnosis, DiagnosisName as Name};
 use super::observation::{
-    Database, Disk, FileRestoreFacts, MemberState, MovedManifests, Observation, Operation, RestoreState, Setup,
+    ApiServer, Database, Disk, FileRestoreFacts, MemberState, MovedManifests, Observation, Operation, RestoreState,
+    Setup,
 };
 
 pub(super) const OVERVIEW: &str = "README.md#what-is-broken";
 pub(super) const ONE_MEMBER: &str = "how-to/one-member.md";
 pub(super) const RESTORE: &str = "how-to/restore-all-masters.md";
 const ON_A_NODE: &str = "how-to/on-a-master.md";
+const KUBEADM_PKI: &str = "/etc/kubernetes/pki";
 const AGAIN: &str = "Afterwards, run `lifeboat doctor` again.";
 
 pub fn decide(seen: &Observation) -> Diagnosis {
-    let causes = [setup, disk, restore, certificates, kubelet, repair, guard, moved_etcd, rejected];
+    let causes =
+        [setup, disk, restore, certificates, unreadable_certificate, kubelet, repair, guard, moved_etcd, rejected];
     let mut diagnosis = causes.iter().find_map(|cause| cause(seen)).unwrap_or_else(|| decide_cluster(seen));
     let replaces_data =
         [RepairsMember, RestoresOwnData, RestoresBackup].into_iter().any(|effect| diagnosis.has_effect(effect));
@@ -44,7 +49,7 @@ impl Observation {
         if self.node.is_kublr {
             format!("docker logs --tail 30 $(docker ps -aql --filter name=k8s_{container})")
         } else {
-            format!("crictl logs --tail 30 $(crictl ps -aq --latest --name '^{container}$')")
+            format!("tail -n 30 $(ls -t /var/log/pods/kube-system_{container}-*/{container}/*.log | head -n 1)")
         }
     }
 
@@ -247,9 +252,35 @@ fn certificates(seen: &Observation) -> Option<Diagnosis> {
         let renew = "Renew the certificates with the tool that installed the cluster, and restart the control plane.";
         return Some(diagnosis.say(renew).say(AGAIN));
     }
-    let restart = "crictl stop $(crictl ps -q --name '^(etcd|kube-apiserver|kube-controller-manager|kube-scheduler)$')";
+    let restart = if seen.node.has_crictl {
+        "crictl stop $(crictl ps -q --name '^(etcd|kube-apiserver|kube-controller-manager|kube-scheduler)$')"
+    } else {
+        // The kernel keeps 15 characters of a process name.
+        "pkill -x 'etcd|kube-apiserver|kube-controller|kube-scheduler'"
+    };
     let diagnosis = diagnosis.run("If this node's clock is correct, run", KeepsData, "kubeadm certs renew all");
     Some(diagnosis.run("Then restart the pods, one node at a time", KeepsData, restart).say(AGAIN))
+}
+
+/// Only if a server is down: one that runs has already read its certificates, perhaps from another path.
+fn unreadable_certificate(seen: &Observation) -> Option<Diagnosis> {
+    let is_down = seen.local == MemberState::Down || matches!(seen.api_server, ApiServer::Down | ApiServer::NotReady);
+    let path = seen.unreadable_certificate.as_ref().filter(|_| is_down)?;
+    let finding = format!("The certificate {} is missing or damaged.", path.display());
+    let diagnosis = Diagnosis::new(Name::CertificateUnreadable, OVERVIEW, finding)
+        .say("etcd and the API server do not start without their certificates. A restore does not fix this.");
+    // Server certificates have names that only the cluster's kubeadm configuration knows.
+    let clients = ["apiserver-etcd-client", "apiserver-kubelet-client"];
+    let client = clients.into_iter().find(|name| *path == Path::new(KUBEADM_PKI).join(format!("{name}.crt")));
+    let diagnosis = match client.filter(|_| !seen.node.is_kublr) {
+        Some(name) => {
+            let set_aside = format!("mv {KUBEADM_PKI}/{name}.* $(mktemp -d /root/old-certificate.XXXX)");
+            let create = format!("kubeadm init phase certs {name}");
+            diagnosis.run("To create a new one, run", KeepsData, set_aside).run("Then", KeepsData, create)
+        }
+        None => diagnosis.say("Copy the file back, or create a new one with the tool that installed the cluster."),
+    };
+    Some(diagnosis.say(AGAIN))
 }
 
 fn kubelet(seen: &Observation) -> Option<Diagnosis> {

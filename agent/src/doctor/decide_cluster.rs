@@ -231,8 +231,9 @@ fn api_server(seen: &Observation) -> Option<Diagnosis> {
         ApiServer::Down => "is not running",
     };
     let diagnosis = Diagnosis::new(Name::ApiServerDown, OVERVIEW, format!("The API server on this node {state}."))
-        .say("etcd is serving, so do not restore a backup. After a restart, the API server can take a few minutes.")
-        .run("Run", KeepsData, seen.log_command("kube-apiserver"));
+        .say(format!("etcd is serving, so do not restore a backup. {}", seen.describe_peers()))
+        .say("If you have just fixed or restarted this node, wait a few minutes and run `lifeboat doctor` again.")
+        .run("Otherwise, read the API server's log", KeepsData, seen.log_command("kube-apiserver"));
     Some(diagnosis)
 }
 
@@ -269,8 +270,9 @@ fn almost_full(seen: &Observation, own: &MemberStatus) -> Option<Diagnosis> {
 fn healthy(seen: &Observation) -> Diagnosis {
     let api_server = if seen.api_server == ApiServer::Ready { "is ready" } else { "is not configured on this node" };
     let finding = format!("This node is healthy: etcd is serving. {}", seen.describe_peers());
-    let alone = format!("If there should be other members, run `{}`.", doctor_with_endpoint(seen));
+    let alone = format!("If other members should be running, check with `{}`.", doctor_with_endpoint(seen));
     Diagnosis::new(Name::Healthy, OVERVIEW, finding)
+        .say_if(seen.peers.is_empty(), "etcd has no redundancy. To add nodes, see docs/how-to/one-machine.md.")
         .say_if(seen.peers.is_empty(), alone)
         .say(format!("The API server {api_server}. To check Lifeboat and its backups, use `kubectl lifeboat doctor`."))
         .say("To recover a deleted object or namespace, use `kubectl lifeboat recover`.")

@@ -42,10 +42,10 @@ pub(super) fn decide_without_quorum(seen: &Observation) -> Diagnosis {
     }
     let diagnosis = if is_running {
         Diagnosis::new(Name::QuorumLost, QUORUM_IS_LOST, finding)
-            .say("Quorum is lost, or this node is cut off from the others. It has data, so do not restore a backup.")
+            .say("Quorum is lost, or this node is cut off from the others. It has data: do not use an older backup.")
     } else {
         let diagnosis = Diagnosis::new(Name::EtcdDown, QUORUM_IS_LOST, finding)
-            .say("No member that this node can reach has quorum. This node has data, so do not restore a backup.");
+            .say("No member that this node can reach has quorum. This node has data: do not use an older backup.");
         check_mount(seen, diagnosis).run("To find out why etcd does not start, run", KeepsData, log)
     };
     let lost_names = list(lost.iter().map(|peer| peer.name.as_str()));

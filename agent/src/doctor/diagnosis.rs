@@ -26,6 +26,7 @@ pub enum DiagnosisName {
     HeldByGuard,
     CertificateExpired,
     CertificateRejected,
+    CertificateUnreadable,
     KubeletStopped,
     ManifestMoved,
     MemberInOtherCluster,

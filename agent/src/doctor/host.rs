@@ -86,6 +86,7 @@ pub async fn read_host(given: NodeArguments) -> Result<Host, Setup> {
             data_dir: place.as_ref().map(|place| place.data_dir.clone()).unwrap_or_default(),
             is_kublr: found.platform == Platform::Kublr,
             is_supervised: found.is_supervised,
+            has_crictl: is_installed("crictl"),
             quota: found.quota,
             flags: node_flags(&arguments),
             endpoint_flags: String::new(),
@@ -96,6 +97,7 @@ pub async fn read_host(given: NodeArguments) -> Result<Host, Setup> {
         },
         disk: place.as_ref().ok().and_then(|place| fullest_disk(place, root)),
         certificates: certificates(&node),
+        unreadable_certificate: server_certificates(&node).into_iter().find(|path| is_unreadable(path)),
         moved_etcd: moved(found.manifest.iter().filter(|_| is_etcd_moved).cloned().collect(), copies.is_some()),
         moved_others: moved(absent.filter_map(|program| find_moved(root, &kubelet_dir, program)).collect(), false),
         guard_hold: GuardDirectory::below(&node.state_dir).held().ok().flatten().map(|hold| hold.words),
@@ -192,16 +194,21 @@ pub fn node_flags(arguments: &NodeArguments) -> String {
 
 /// Most nodes have etcdctl only in etcd's container, where kubeadm mounts the certificates at the same paths.
 fn etcdctl_line(node: &LocalMaster, endpoint: &EtcdEndpoint) -> String {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let is_installed = std::env::split_paths(&path).any(|directory| directory.join("etcdctl").is_file());
-    let prefix = if is_installed || node.discovery().platform != Platform::StaticPods {
+    let prefix = if is_installed("etcdctl") || node.discovery().platform != Platform::StaticPods {
         "command"
-    } else {
+    } else if is_installed("crictl") {
         "crictl exec $(crictl ps -q --name '^etcd$')"
+    } else {
+        "nsenter --target $(pgrep -ox etcd) --mount"
     };
     let files = endpoint.tls.iter().flat_map(|tls| [("cacert", &tls.ca), ("cert", &tls.cert), ("key", &tls.key)]);
     let files: String = files.map(|(flag, path)| format!(" --{flag} {}", shell_word(path))).collect();
     format!("{prefix} etcdctl --endpoints {} --command-timeout 5m{files}", shell_word(&endpoint.url))
+}
+
+fn is_installed(program: &str) -> bool {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    std::env::split_paths(&path).any(|directory| directory.join(program).is_file())
 }
 
 fn saved_locations(state_dir: &Path) -> Vec<String> {
@@ -234,16 +241,25 @@ fn expiry(path: &Path) -> Option<(Timestamp, PathBuf)> {
     Some((read_not_after(path).ok()?, path.to_owned()))
 }
 
-fn certificates(node: &LocalMaster) -> Vec<(Timestamp, PathBuf)> {
+/// A file in a directory that does not exist is more likely a path that Lifeboat has resolved wrongly.
+fn is_unreadable(path: &Path) -> bool {
+    path.parent().is_some_and(Path::is_dir) && read_not_after(path).is_err()
+}
+
+/// The certificates that etcd and the API server present.
+fn server_certificates(node: &LocalMaster) -> Vec<PathBuf> {
     let (root, found) = (&node.options.root, node.discovery());
     let api_server = LocalApiServer::find(root, found);
     let flags = ["tls-cert-file", "etcd-certfile", "kubelet-client-certificate"];
     let of_api_server = flags.into_iter().filter_map(|flag| api_server.as_ref()?.manifest.host_path_of(flag));
-    let served = found.shown_certificates.iter().cloned().chain(of_api_server);
+    found.shown_certificates.iter().cloned().chain(of_api_server).map(|path| root.resolve(&path)).collect()
+}
+
+fn certificates(node: &LocalMaster) -> Vec<(Timestamp, PathBuf)> {
     // One valid client certificate is enough.
     let clients = node.tls().into_iter().flat_map(|tls| tls.others.iter().map(|(cert, _)| cert).chain([&tls.cert]));
     let client = clients.filter_map(|path| expiry(path)).max();
-    served.filter_map(|path| expiry(&root.resolve(&path))).chain(client).collect()
+    server_certificates(node).iter().filter_map(|path| expiry(path)).chain(client).collect()
 }
 
 /// The addresses of other members that survive the loss of etcd's database.

@@ -22,6 +22,8 @@ pub struct Observation {
     pub disk: Option<Disk>,
     /// With the time at which each expires, earliest first.
     pub certificates: Vec<(Timestamp, PathBuf)>,
+    /// A certificate of etcd or the API server that is missing or is not a certificate.
+    pub unreadable_certificate: Option<PathBuf>,
     /// The kubelet's systemd unit, if it is not running.
     pub stopped_kubelet: Option<String>,
     pub moved_etcd: Option<MovedManifests>,
@@ -67,6 +69,8 @@ pub struct NodeFacts {
     pub data_dir: PathBuf,
     pub is_kublr: bool,
     pub is_supervised: bool,
+    /// kubeadm no longer needs crictl, so a node may lack it.
+    pub has_crictl: bool,
     pub quota: Option<i64>,
     /// Flags that every `lifeboat` command needs on this node, each with a leading space.
     pub flags: String,

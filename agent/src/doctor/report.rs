@@ -48,7 +48,7 @@ const fn area(name: Name) -> CheckArea {
     match name {
         Name::NotRoot => CheckArea::Rights,
         Name::DiskFull | Name::DiskReadOnly | Name::NoSpaceAlarm | Name::DatabaseAlmostFull => CheckArea::Room,
-        Name::CertificateExpired | Name::CertificateRejected => CheckArea::Certificates,
+        Name::CertificateExpired | Name::CertificateRejected | Name::CertificateUnreadable => CheckArea::Certificates,
         Name::KubeletStopped | Name::ManifestMoved | Name::ApiServerDown | Name::BareMachine => CheckArea::Cluster,
         Name::RestoreInProgress
         | Name::RestoreInterrupted
@@ -166,6 +166,7 @@ pub fn status_screen(seen: &Observation, diagnosis: &Diagnosis, width: usize) ->
         ("Database", Some(seen.local.status().map_or_else(|| describe_data(seen), database))),
         ("Free space", seen.disk.as_ref().map(|disk| Quantity::human(disk.free_bytes).to_string())),
         ("Certificates", seen.certificates.first().map(|(expiry, _)| format!("valid until {}", format_time(*expiry)))),
+        ("Unreadable", seen.unreadable_certificate.as_ref().map(|path| path.display().to_string())),
         ("API server", describe_api_server(seen.api_server).map(str::to_owned)),
         ("Last restore", Some(seen.last_restore.clone().unwrap_or_else(|| "none".to_owned()))),
     ];

@@ -107,6 +107,10 @@ fn damage(seen: &mut Observation) {
     seen.data.database = Database::Damaged("page 3".into());
 }
 
+fn lose_certificate(seen: &mut Observation) {
+    seen.unreadable_certificate = Some("/etc/kubernetes/pki/apiserver-etcd-client.crt".into());
+}
+
 fn wipe(seen: &mut Observation) {
     seen.data = LocalData { database: Database::Missing, wal: Wal::Missing, cluster: None };
 }
@@ -135,7 +139,7 @@ fn each_situation_has_its_diagnosis_and_last_command() {
         (node(all()), Name::Healthy, ""),
         (with(all(), |seen| seen.setup = Setup::NotRoot), Name::NotRoot, "sudo "),
         (with(all(), |seen| seen.setup = Setup::Bare("/m".into())), Name::BareMachine, "lifeboat rebuild"),
-        (with(all(), |seen| seen.api_server = ApiServer::Down), Name::ApiServerDown, "crictl logs"),
+        (with(all(), |seen| seen.api_server = ApiServer::Down), Name::ApiServerDown, "tail -n 30"),
         (with(all(), |seen| seen.moved_others = moved()), Name::ManifestMoved, "mv "),
         (node(vec![alarmed(0, 1, "NOSPACE")]), Name::NoSpaceAlarm, "etcdctl alarm disarm"),
         (node(vec![alarmed(0, 1, "CORRUPT")]), Name::CorruptAlarm, "etcdctl endpoint hashkv"),
@@ -147,14 +151,21 @@ fn each_situation_has_its_diagnosis_and_last_command() {
         (with(one_down(), wipe), Name::DataMissing, REPAIR),
         (with(one_down(), |seen| seen.data.wal = Wal::Damaged), Name::WalDamaged, REPAIR),
         (node(one_down()), Name::MemberDown, REPAIR),
-        (node(vec![leaderless(0, 3, 90), serving(1, 3), serving(2, 3)]), Name::MemberIsolated, "crictl logs"),
+        (node(vec![leaderless(0, 3, 90), serving(1, 3), serving(2, 3)]), Name::MemberIsolated, "tail -n 30"),
         (with(vec![Down, serving(1, 5), serving(2, 5), serving(3, 5), Down], damage), Name::DatabaseDamaged, ""),
         (with(vec![serving(0, 1)], damage), Name::DatabaseDamaged, "lifeboat etcd backup"),
         // Causes come first.
         (damaged_and(|seen| seen.disk = Some(Disk::default())), Name::DiskFull, "lifeboat restore cleanup"),
         (damaged_and(|seen| seen.stopped_kubelet = Some("kubelet".into())), Name::KubeletStopped, "journalctl"),
         (damaged_and(|seen| seen.moved_etcd = moved()), Name::ManifestMoved, "mv '/root/my pods/etcd.yaml' /m/"),
-        (damaged_and(|seen| seen.certificates = vec![Default::default()]), Name::CertificateExpired, "crictl stop"),
+        (damaged_and(|seen| seen.certificates = vec![Default::default()]), Name::CertificateExpired, "pkill -x"),
+        (
+            damaged_and(|seen| (seen.certificates, seen.node.has_crictl) = (vec![Default::default()], true)),
+            Name::CertificateExpired,
+            "crictl stop",
+        ),
+        (damaged_and(lose_certificate), Name::CertificateUnreadable, "kubeadm init phase certs apiserver-etcd-client"),
+        (with(all(), lose_certificate), Name::Healthy, ""),
         (
             damaged_and(|seen| seen.operation = restore(RestoreState::InDoubt)),
             Name::RestoreInDoubt,
@@ -220,7 +231,7 @@ fn each_situation_has_its_diagnosis_and_last_command() {
         ),
         (five(100, 100), Name::QuorumLost, "lifeboat restore create --file /root/F --lost m2 --lost m3 --lost m4"),
         (five(100, 101), Name::QuorumLost, ""),
-        (node(vec![leaderless(0, 3, 100), Starting(CLUSTER), Down]), Name::NoLeader, "crictl logs"),
+        (node(vec![leaderless(0, 3, 100), Starting(CLUSTER), Down]), Name::NoLeader, "tail -n 30"),
         (node(vec![Down]), Name::EtcdDown, "lifeboat restore create --file /root/F --skip-hash-check"),
         (with(vec![Down, leaderless(1, 3, 100), Down], damage), Name::DataOnOtherNode, ""),
         (with(vec![Down, Down, Down], damage), Name::NoUsableData, "lifeboat restore create latest --location FILE"),
@@ -284,6 +295,7 @@ fn any_observation() -> impl Strategy<Value = Observation> {
         |seen| seen.disk = Some(Disk::default()),
         |seen| seen.certificates = vec![Default::default(); 2],
         |seen| seen.stopped_kubelet = Some("kubelet".into()),
+        lose_certificate,
         |seen| seen.moved_etcd = moved(),
         |seen| seen.guard_hold = Some("HELD".into()),
         |seen| seen.operation = restore(RestoreState::Interrupted),

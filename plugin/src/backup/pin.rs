@@ -32,7 +32,10 @@ pub async fn run_pin(
     };
     write_pin(cluster, backup, &reason).await?;
     let is_held = |found: &EtcdBackup| pin_of(found).is_some_and(|held| reason.starts_with(held));
-    let said = format!("{backup} is pinned, and is kept until you unpin it: {}\n", printable(&reason));
+    let said = format!(
+        "{backup} is pinned ({}).\nIt is kept until you run: kubectl lifeboat backup unpin {backup}\n",
+        printable(&reason)
+    );
     settled(cluster, backup, said, is_held).await
 }
 
